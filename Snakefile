@@ -5,7 +5,7 @@
 #   snakemake --rulegraph    print the graph of rules (--dag for the graph of jobs); see docs/guides/snakemake.md
 #
 # The feature store decides what to compute; Snakemake decides when and where. The plan is drafted here, and saved once
-# the targets are known (features/pipeline/_snakemake/invocation.py). Jobs read nothing else. Rules refer to batches of
+# the targets are known (features/pipeline/snakemake/invocation.py). Jobs read nothing else. Rules refer to batches of
 # videos by ID. The work itself is in the `features` package.
 
 import os

@@ -20,10 +20,10 @@ from pathlib import Path
 from statistics import median
 from typing import Any, NamedTuple
 
-from bench._support.aged_lab import write_daily_folders, write_first_run, write_usual_lab
-from bench._support.machine import save
 from bench.commands import PROJECT
 from bench.edit_loop import IDEA
+from bench.support.aged_lab import write_daily_folders, write_first_run, write_usual_lab
+from bench.support.machine import save
 
 RUNS = (100, 600, 3000)
 LABS = {"usual": write_usual_lab, "folders": write_daily_folders}
@@ -34,7 +34,7 @@ READ = (
 PROBE = """
 import json, re, sys, time
 from pathlib import Path
-from bench._support.file_calls import count_file_calls
+from bench.support.file_calls import count_file_calls
 
 with count_file_calls(Path.cwd().parents[1]) as calls:
     exec(sys.argv[1])

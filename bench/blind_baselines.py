@@ -14,15 +14,15 @@ from typing import Any
 
 import numpy as np
 
-from bench._support import falls, unusual_videos
-from bench._support.comparison import micro_auc
-from bench._support.machine import save, shared
-from bench._support.pose_benchmarks import OTHER_CAMERAS
+from bench.support import falls, unusual_videos
+from bench.support.comparison import micro_auc
+from bench.support.machine import save, shared
+from bench.support.pose_benchmarks import OTHER_CAMERAS
 from features.config.schema import read_config
-from features.evaluate.baselines import available_baselines
+from features.evaluate.baselines.catalogue import available_baselines
 from features.evaluate.evaluation import System, evaluate
 from features.evaluate.protocols import find_protocols
-from features.pipeline._planning.run_loader import open_dataset
+from features.pipeline.planning.run_loader import open_dataset
 
 STREET_FPS = 24.97  # of our copies of the three ShanghaiTech clips
 RAW = ("raw",)

@@ -19,7 +19,7 @@ from typing import Any
 import cv2
 import numpy as np
 
-from bench._support.machine import save
+from bench.support.machine import save
 from features.extract.boxes.backend import blocks_with_neighbours
 from features.extract.boxes.motion import GradientRecipe, frame_gradients, gradient_boxes
 from features.extract.cubes.crop import crop_cubes, sliding_windows, window_indices

@@ -17,10 +17,10 @@ from pathlib import Path
 
 import numpy as np
 
-from bench._support.machine import ped2_folder, save
+from bench.support.machine import ped2_folder, save
 from bench.unusual import run
-from features.config.writer import write_config
-from features.evaluate.metrics import LabelledFrames, auc, average_precision, pool_frames
+from features.config.files.writer import write_config
+from features.evaluate.metrics.frame_level import LabelledFrames, auc, average_precision, pool_frames
 from features.models.base import FrameTruth
 from features.models.cell_regions import label_cells
 from features.models.cells import TOP_K_CELLS, CellsModelRecipe, fit_trees, iter_chunks, predict_cells

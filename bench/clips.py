@@ -17,10 +17,10 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-from bench._support.machine import restart_with_huge_pages, save
-from features.extract.clips._networks.inception import InceptionI3d
-from features.extract.clips._networks.resnet3d import ResNet3d
-from features.extract.clips.network import NetworkBackend, NetworkRecipe
+from bench.support.machine import restart_with_huge_pages, save
+from features.extract.clips.networks.base import NetworkBackend, NetworkRecipe
+from features.extract.clips.networks.inception import InceptionI3d
+from features.extract.clips.networks.resnet3d import ResNet3d
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe

@@ -17,8 +17,8 @@ from typing import Any
 
 import numpy as np
 
-from bench._support.machine import save, shared
-from bench._support.quality import parse_data_folder, require_evaluator, require_files, run_and_export
+from bench.support.machine import save, shared
+from bench.support.quality import parse_data_folder, require_evaluator, require_files, run_and_export
 
 OBJECTS = "annotations/instances_val2017.json"
 PEOPLE = "annotations/person_keypoints_val2017.json"

@@ -21,7 +21,7 @@ from typing import Any
 
 import av
 
-from bench._support.machine import save, shared
+from bench.support.machine import save, shared
 
 PROJECT = Path(__file__).resolve().parent.parent
 COMMAND = "import sys; sys.argv[0] = 'features'; from features.cli import main; sys.exit(main())"

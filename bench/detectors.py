@@ -14,7 +14,7 @@ from typing import Any
 import av
 import numpy as np
 
-from bench._support.machine import ped2_folder, save, shared
+from bench.support.machine import ped2_folder, save, shared
 from features.extract.boxes.backend import FrameBlock
 from features.extract.feature import Machine
 from features.recipe import Context

@@ -26,9 +26,9 @@ import numpy as np
 import yaml
 
 import features
-from bench._support.bags import measure_bags
-from bench._support.machine import ped2_folder, save, shared
-from bench._support.scale_runs import run_command
+from bench.support.bags import measure_bags
+from bench.support.machine import ped2_folder, save, shared
+from bench.support.scale_runs import run_command
 from features.extract.clips.table import read_clips
 
 LIMITS = {"edit, page": 8.5, "edit, table": 2.0, "sweep of eight": 6.0, "a ninth": 3.5, "bags": 0.3}

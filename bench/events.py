@@ -21,17 +21,17 @@ from typing import Any
 import numpy as np
 from sklearn.metrics import roc_auc_score
 
-from bench._support.machine import save, shared
+from bench.support.machine import save, shared
 from bench.unusual import cpu_seconds, run
 from features.config.defaults import default_features, with_appearance
+from features.config.files.writer import write_config
 from features.config.schema import read_config_keys
-from features.config.writer import write_config
-from features.evaluate.events import top_events
+from features.evaluate.events.ranking import top_events
 from features.evaluate.scores import Scores
 from features.extract.feature import Machine
 from features.installation import find_config_file
 from features.models.base import Features
-from features.models.unusual._cues.speed_cue import peak_region
+from features.models.unusual.cues.speed_cue import peak_region
 from features.models.unusual.recipe import UnusualRecipe
 from features.models.unusual.smoothing import smooth_measurements
 from features.store.library import Library

@@ -23,12 +23,12 @@ from typing import Any
 import numpy as np
 from sklearn.metrics import roc_auc_score
 
-from bench._support import unusual_videos
-from bench._support.machine import save, shared
+from bench.support import unusual_videos
+from bench.support.machine import save, shared
 from bench.unusual import ALL, SKELETONS, run
-from features.config.writer import write_config
+from features.config.files.writer import write_config
 from features.datasets.benchmarks.shanghaitech import camera_of
-from features.evaluate.alarms import AlarmDetector
+from features.evaluate.events.alarms import AlarmDetector
 from features.models.base import Features
 from features.models.events import AnomalyEvent
 from features.models.unusual.fit import fit_camera_models

@@ -37,13 +37,13 @@ import numpy as np
 import psutil
 import torch
 
-from bench._support.feeding_busy import measure_busy
-from bench._support.machine import restart_with_huge_pages, save, shared
+from bench.support.feeding_busy import measure_busy
+from bench.support.machine import restart_with_huge_pages, save, shared
 from features.datasets.base import Video
-from features.extract.clips._preprocessing.transforms import resize_image
-from features.extract.clips.network import NetworkBackend, NetworkRecipe
+from features.extract.clips.networks.base import NetworkBackend, NetworkRecipe
+from features.extract.clips.preprocessing.transforms import resize_image
+from features.extract.clips.preprocessing.view import Resize
 from features.extract.clips.recipe import ClipsRecipe
-from features.extract.clips.view import Resize
 from features.extract.feature import Extractor, FeatureRecipe, Machine, Progress, VideoInput
 from features.extract.flow.backend import PairBackend, flow_geometry
 from features.extract.flow.raft_network import RaftBackend

@@ -5,7 +5,7 @@ flow is quantized to int16 at 1/64 pixel, as in the pipeline, and written in eve
 ratio (a factor of 2 comes from the quantization), the maximum error (at most 1/128 pixel), and write and read speed in
 MB of float32 per second.
 
-With `--conversion`, measures instead what converting stored features to HDF5 costs; see `_support/_conversion.py`.
+With `--conversion`, measures instead what converting stored features to HDF5 costs; see `support/conversion.py`.
 
 Needs external data (docs/development/testing.md). Writes bench/results/flow_bytes.json, or flow_bytes_conversion.json.
 """
@@ -21,8 +21,8 @@ from typing import Any
 import av
 import numpy as np
 
-from bench._support import _conversion
-from bench._support.machine import save, shared
+from bench.support import conversion
+from bench.support.machine import save, shared
 from features.extract.feature import Machine
 from features.extract.flow.backend import flow_array_spec, flow_geometry
 from features.extract.flow.recipe import FlowRecipe
@@ -131,6 +131,6 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--conversion", action="store_true", help="measure the conversion from Zarr to HDF5")
     if parser.parse_args().conversion:
-        _conversion.main()
+        conversion.main()
     else:
         main()

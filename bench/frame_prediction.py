@@ -11,12 +11,12 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from bench._support.comparison import compare_with_window_speed, micro_auc, read_evaluation
-from bench._support.lbrspr import write_dataset
-from bench._support.machine import save
+from bench.support.comparison import compare_with_window_speed, micro_auc, read_evaluation
+from bench.support.lbrspr import write_dataset
+from bench.support.machine import save
 from bench.unusual import PROJECT, run
+from features.config.files.writer import write_config
 from features.config.schema import read_config_keys
-from features.config.writer import write_config
 from features.store.library import Library
 
 

@@ -19,7 +19,7 @@ from pathlib import Path
 import av
 import numpy as np
 
-from bench._support.machine import save
+from bench.support.machine import save
 
 WIDTH, HEIGHT, FPS, SECONDS = 96, 64, 10, 10
 NORMAL_FILES = 6

@@ -16,13 +16,13 @@ from unittest import mock
 import numpy as np
 from sklearn.metrics import average_precision_score, roc_auc_score
 
-from bench._support.machine import save, shared
-from bench._support.test_sets import ShanghaiTech, Videos, minus_length, simulate, simulate_misses, ucf_crime_regression
+from bench.support.machine import save, shared
+from bench.support.test_sets import ShanghaiTech, Videos, minus_length, simulate, simulate_misses, ucf_crime_regression
 from features.datasets.base import NORMAL
-from features.evaluate._intervals import CONFIDENCE, Bounds, ProtocolIntervals
-from features.evaluate.baselines import available_baselines
+from features.evaluate.baselines.catalogue import available_baselines
 from features.evaluate.evaluation import System, evaluate
-from features.evaluate.metrics import LabelledFrames, pool_frames
+from features.evaluate.metrics.frame_level import LabelledFrames, pool_frames
+from features.evaluate.metrics.intervals import CONFIDENCE, Bounds, ProtocolIntervals
 from features.evaluate.protocols import find_protocols
 
 SEEDS, CLIP_FRAMES = 5, 16

@@ -22,14 +22,14 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from bench._support import crowds
-from bench._support.machine import RESULTS, save
+from bench.support import crowds
+from bench.support.machine import RESULTS, save
 from bench.unusual import PROJECT, run
 from features.config.defaults import DEFAULT_MOTION
+from features.config.files.writer import write_config
 from features.config.schema import load_config
-from features.config.writer import write_config
-from features.pipeline._commands.direct.loop import run_in_order
-from features.pipeline._planning.planner import make_plan
+from features.pipeline.commands.direct.loop import run_in_order
+from features.pipeline.planning.planner import make_plan
 from features.pipeline.workflow import HUGE_PAGES_ENV
 
 HOUR_FRAMES = 3600 * crowds.FPS
@@ -41,9 +41,9 @@ JOB = """
 import pkgutil, sys
 from functools import partial
 from pathlib import Path
-from features.pipeline._jobs.job import Job
-from features.pipeline._state.plan import load_plan
-from features.pipeline._state.receipts import write_receipt
+from features.pipeline.jobs.job import Job
+from features.pipeline.state.plan import load_plan
+from features.pipeline.state.receipts import write_receipt
 
 step, folder, rule, batch = sys.argv[1:]
 plan = load_plan(Path(folder))

@@ -30,9 +30,9 @@ import av
 import numpy as np
 import psutil
 
-from bench._support.loading_data import dis
-from bench._support.machine import save, shared
-from bench._support.sparse_stores import DATASET, STEPS_PER_PIXEL, SparseVideo, write_sparse
+from bench.support.loading_data import dis
+from bench.support.machine import save, shared
+from bench.support.sparse_stores import DATASET, STEPS_PER_PIXEL, SparseVideo, write_sparse
 from features.extract.rows import MAX_OPEN_FILES
 from features.torch import Windows
 
@@ -66,7 +66,7 @@ def compare(flow: np.ndarray, lengths: dict[str, list[int]]) -> list[dict[str, A
     runs: dict[tuple[str, str], list[dict[str, float]]] = {variant: [] for variant in product(FORMATS, lengths)}
     windows = {name: draw_windows(frames) for name, frames in lengths.items()}
     context = multiprocessing.get_context("forkserver")  # a fork of this process would reuse its freed memory
-    context.set_forkserver_preload(["bench._support.sparse_stores", "bench._support.loading_data", "features.torch"])
+    context.set_forkserver_preload(["bench.support.sparse_stores", "bench.support.loading_data", "features.torch"])
     with tempfile.TemporaryDirectory() as folder, context.Pool(1, maxtasksperchild=1) as pool:
         for form, name in runs:
             write_sparse(Path(folder, form + name), form, flow, sparse_videos(lengths[name], windows[name] + SLIDING))

@@ -18,12 +18,12 @@ from typing import Any
 import numpy as np
 from sklearn.metrics import roc_auc_score
 
-from bench._support.comparison import compare_with_window_speed, labels_under, micro_auc
-from bench._support.machine import save, shared
-from bench._support.published import DETECTOR
+from bench.support.comparison import compare_with_window_speed, labels_under, micro_auc
+from bench.support.machine import save, shared
+from bench.support.published import DETECTOR
 from bench.unusual import PROJECT, run
+from features.config.files.writer import write_config
 from features.config.schema import read_config_keys
-from features.config.writer import write_config
 from features.evaluate.evaluation import System, evaluate
 from features.evaluate.protocols import find_protocols
 from features.evaluate.scores import Scores

@@ -12,10 +12,10 @@ import numpy as np
 from scipy.ndimage import uniform_filter1d
 from sklearn.metrics import roc_auc_score
 
-from bench._support.machine import save, shared
-from bench._support.unusual_videos import count_frames, ped2_clips, ped2_intervals
+from bench.support.machine import save, shared
+from bench.support.unusual_videos import count_frames, ped2_clips, ped2_intervals
 from features.evaluate.protocols import moving_mean_over_all
-from features.models.lbrspr._pretrained.errors import read_training_errors
+from features.models.lbrspr.pretrained.errors import read_training_errors
 
 PERIODS = range(6, 28)  # cubes per frame; the mean is 16
 WINDOWS = (80, 120, 200, 300)  # cubes over which a period is measured; all are reported

@@ -31,11 +31,11 @@ import numpy as np
 import psutil
 from av.video.reformatter import VideoReformatter
 
-from bench._support.long_floor import decoded, floor_parts
-from bench._support.long_footage import BUSY_EVERY, FPS, PIECE_FRAMES, long_video
-from bench._support.long_segments import measure_segments
-from bench._support.machine import RESULTS, restart_with_huge_pages, save, shared
 from bench.commands import UNDER_SNAKEMAKE
+from bench.support.long_floor import decoded, floor_parts
+from bench.support.long_footage import BUSY_EVERY, FPS, PIECE_FRAMES, long_video
+from bench.support.long_segments import measure_segments
+from bench.support.machine import RESULTS, restart_with_huge_pages, save, shared
 from features.config.defaults import default_features
 from features.config.schema import read_config_keys
 from features.installation import find_config_file

@@ -14,8 +14,8 @@ from typing import Any
 import cv2
 import numpy as np
 
-from bench._support.machine import save, shared
-from bench._support.quality import parse_data_folder, run_and_export
+from bench.support.machine import save, shared
+from bench.support.quality import parse_data_folder, run_and_export
 
 PAIRS = ("Dimetrodon", "Grove2", "Grove3", "Hydrangea", "RubberWhale", "Urban2", "Urban3", "Venus")
 IMAGES = ("other-data/{}/frame10.png", "other-data/{}/frame11.png")

@@ -16,10 +16,10 @@ from typing import Any, NamedTuple
 import av
 import numpy as np
 
-from bench._support import replay
-from bench._support._mot_metrics import Truth, evaluate_tracks, percent
-from bench._support.machine import save
-from bench._support.quality import parse_data_folder, require_evaluator, run_and_export
+from bench.support import replay
+from bench.support._mot_metrics import Truth, evaluate_tracks, percent
+from bench.support.machine import save
+from bench.support.quality import parse_data_folder, require_evaluator, run_and_export
 from features.config.schema import read_config_keys
 from features.installation import find_config_file
 

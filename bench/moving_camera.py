@@ -11,11 +11,11 @@ import argparse
 import tempfile
 from pathlib import Path
 
-from bench._support import flights
-from bench._support.comparison import micro_auc, read_evaluation
-from bench._support.machine import save
+from bench.support import flights
+from bench.support.comparison import micro_auc, read_evaluation
+from bench.support.machine import save
 from bench.unusual import run
-from features.config.writer import write_config
+from features.config.files.writer import write_config
 from features.store.library import Library
 
 GAINS = {"still": 0.0, "moving": 1.0}

@@ -13,8 +13,15 @@ from collections.abc import Mapping
 import numpy as np
 from sklearn.tree import DecisionTreeClassifier
 
-from bench._support.machine import save, shared
-from features.evaluate.metrics import LabelledFrames, auc, average_precision, best_f1, cross_validated_f1, pool_frames
+from bench.support.machine import save, shared
+from features.evaluate.metrics.frame_level import (
+    LabelledFrames,
+    auc,
+    average_precision,
+    best_f1,
+    cross_validated_f1,
+    pool_frames,
+)
 from features.models.cells import CellsModelRecipe, cell_features, fit_trees, predict_cells
 
 PIXELS, SIDE = 100, 10

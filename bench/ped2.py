@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from bench._support.machine import ped2_folder, save, shared
+from bench.support.machine import ped2_folder, save, shared
 
 PROJECT = Path(__file__).resolve().parent.parent
 CONFIGS = ("ucsdped2-vec", "ucsdped2")

@@ -19,13 +19,13 @@ from typing import Any
 
 from huggingface_hub import hf_hub_download
 
-from bench._support.machine import RESULTS, save
+from bench.support.machine import RESULTS, save
 from bench.unusual import PROJECT, run
 from features.config.defaults import DEFAULT_MOTION
+from features.config.files.writer import write_config
 from features.config.schema import read_config_keys
-from features.config.writer import write_config
-from features.report._results.rows import entry_rows
-from features.report.runs import list_runs, run_entries
+from features.report.results.rows import entry_rows
+from features.report.runs.rows import list_runs, run_entries
 from features.store.library import Library
 
 COLUMNS = (

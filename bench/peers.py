@@ -27,8 +27,8 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-from bench._support.machine import restart_with_huge_pages, save, shared
-from features.extract.clips._networks.inception import InceptionI3d
+from bench.support.machine import restart_with_huge_pages, save, shared
+from features.extract.clips.networks.inception import InceptionI3d
 from features.extract.flow.raft_network import Raft
 from features.extract.pretrained.weights import find_weights
 from features.extract.runtime.accelerate import optimize_for_inference

@@ -17,13 +17,13 @@ from multiprocessing import get_context
 from pathlib import Path
 from typing import Any
 
-from bench._support.machine import save
-from features.pipeline._state.plan import load_plan
+from bench.support.machine import save
+from features.pipeline.state.plan import load_plan
 from features.report import charts
 from features.store.digest import digest
 from features.store.store import Store
-from features.video._scan_cache.signature import signature_of
 from features.video.scan import ScanCache
+from features.video.scan_cache.signature import signature_of
 
 PROJECT = Path(__file__).resolve().parent.parent
 SIZES = (100, 1000, 10_000, 100_000)
@@ -39,7 +39,7 @@ TRIVIAL = "rule all:\n    output: touch('done')\n"
 SAVE_PLAN = """
 from pathlib import Path
 from features.config.schema import load_config
-from features.pipeline._planning.planner import make_plan
+from features.pipeline.planning.planner import make_plan
 make_plan(load_config(Path("config.yaml")), cores=1)
 """
 

@@ -25,7 +25,7 @@ from typing import Any
 
 import numpy as np
 
-from bench._support.machine import save, shared
+from bench.support.machine import save, shared
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe

@@ -22,11 +22,11 @@ from pathlib import Path
 import av
 import numpy as np
 
-from bench._support.machine import save, shared
 from bench.false_alarms import THRESHOLD, find_alarms
+from bench.support.machine import save, shared
 from bench.unusual import MOTION_CUES, run
 from features.config.defaults import default_features
-from features.config.writer import write_config
+from features.config.files.writer import write_config
 from features.models.base import Features
 from features.models.unusual.fit import fit_camera_models
 from features.models.unusual.score_scale import can_alarm

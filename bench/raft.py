@@ -31,7 +31,7 @@ import cv2
 import numpy as np
 import torch
 
-from bench._support.machine import restart_with_huge_pages, save
+from bench.support.machine import restart_with_huge_pages, save
 from features.extract.feature import Machine
 from features.extract.flow.raft import RaftRecipe
 from features.extract.flow.raft_network import MIN_SIDE, Raft

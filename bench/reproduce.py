@@ -12,20 +12,20 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from bench._support.machine import save
+from bench.support.machine import save
+from features.config.files.yaml_loader import parse_key_values
 from features.config.resolve import resolve
 from features.config.schema import load_config, open_store
-from features.config.yaml_loader import parse_key_values
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Dataset, Split, Video
 from features.extract.pretrained.weights import allow_missing_weights
 from features.installation import find_config_file
-from features.pipeline._planning.run_loader import build_run, open_dataset
-from features.pipeline._state.sources import lookup_videos, scan_cache_for
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.measurements import measured_rates
-from features.pipeline.estimates.sizes import _scratch_bytes
+from features.pipeline.estimates.sizes import scratch_bytes
 from features.pipeline.estimates.steps import estimate_steps
-from features.utils.formatting import format_size
+from features.pipeline.planning.run_loader import build_run, open_dataset
+from features.pipeline.state.dataset.sources import lookup_videos, scan_cache_for
+from features.utils.text.formatting import format_size
 
 
 class Footage(NamedTuple):
@@ -129,7 +129,7 @@ def cost_cells(plan: Forecast) -> dict[str, str]:
     """Format the hours of the GPU's and the CPUs' jobs, the size of the features, and the largest temporary file."""
     seconds = {name: float(plan.seconds(name)[plan.wanted[name]].sum()) for name in plan.wanted}
     on_gpu = sum(seconds[name] for name in plan.run.stages.features if plan.on_gpu(name))
-    scratch = max(_scratch_bytes(plan.run, plan.footage.videos).values(), default=0)
+    scratch = max(scratch_bytes(plan.run, plan.footage.videos).values(), default=0)
     disk = format_size(sum(map(plan.stored_bytes, plan.run.stages.features)))
     steps = estimate_steps(plan)
     return {

@@ -18,10 +18,10 @@ import argparse
 import tempfile
 from pathlib import Path
 
-from bench._support.machine import save, shared
-from bench._support.scale_chain import measure_chain
-from bench._support.scale_clips import measure_clips
-from bench._support.scale_runs import Results, measure_growth, measure_idle, measure_lengths
+from bench.support.machine import save, shared
+from bench.support.scale_chain import measure_chain
+from bench.support.scale_clips import measure_clips
+from bench.support.scale_runs import Results, measure_growth, measure_idle, measure_lengths
 
 MEASUREMENTS = {
     "lengths": measure_lengths,

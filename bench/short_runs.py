@@ -16,10 +16,10 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-from bench._support.machine import save, shared
-from bench._support.scale_runs import LIBRARIES
 from bench.commands import COMMAND, PROJECT, UNDER_SNAKEMAKE, encoded, python_cpu_seconds
-from features.utils.system import THREAD_VARIABLES
+from bench.support.machine import save, shared
+from bench.support.scale_runs import LIBRARIES
+from features.utils.process.system import THREAD_VARIABLES
 
 LIMIT = 6.0  # times the imports, without Snakemake
 FRAMES, WIDTH, HEIGHT = 48, 428, 240

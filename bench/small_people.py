@@ -25,11 +25,11 @@ import cv2
 import numpy as np
 
 import features
-from bench._support import reference_people as people
-from bench._support.anomalous_people import measure_anomalous_people
-from bench._support.falls import measure_falls
-from bench._support.machine import save, shared
-from bench._support.reference_people import match
+from bench.support import reference_people as people
+from bench.support.anomalous_people import measure_anomalous_people
+from bench.support.falls import measure_falls
+from bench.support.machine import save, shared
+from bench.support.reference_people import match
 from features.config.schema import read_config_keys
 from features.extract.boxes.recipe import BoxExtractor
 from features.extract.poses.table import read_people

@@ -9,8 +9,8 @@ import tempfile
 from contextlib import chdir
 from pathlib import Path
 
-from bench._support.machine import save, shared
 from bench.acceptance import run_config
+from bench.support.machine import save, shared
 from features.extract.pretrained.hub_downloads import download_from_hub
 from features.store.digest import file_digest
 

@@ -16,7 +16,7 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-from bench._support.machine import save
+from bench.support.machine import save
 from features.models.stgnf.network import EPSILON, FlowStep, NormalisingFlow, bits_per_dim
 from features.models.stgnf.train import FlatAdamax
 from features.models.stgnf.windows import JOINTS

@@ -21,9 +21,9 @@ import numpy as np
 from scipy import stats
 
 from bench import events, unusual
-from bench._support import lbrspr, pose_benchmarks, published
-from bench._support.comparison import compare_with_window_speed, format_interval
-from bench._support.machine import RESULTS, save, shared
+from bench.support import lbrspr, pose_benchmarks, published
+from bench.support.comparison import compare_with_window_speed, format_interval
+from bench.support.machine import RESULTS, save, shared
 from features.evaluate.scores import Scores
 from features.models.unusual.smoothing import smooth_measurements
 

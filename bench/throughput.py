@@ -25,10 +25,10 @@ from typing import Any
 import av
 import psutil
 
-from bench._support.machine import RESULTS, _processor, restart_with_huge_pages, save, shared
-from bench._support.scale_chain import FEATURES, check_out, record
 from bench.commands import PROJECT, python_cpu_seconds
 from bench.feeding import transcode
+from bench.support.machine import RESULTS, _processor, restart_with_huge_pages, save, shared
+from bench.support.scale_chain import FEATURES, check_out, record
 from features.video.decoder import stop_idle_decoders
 
 BEFORE = "85376b77"  # version 0.4.0
@@ -92,7 +92,7 @@ def write_inputs(sources: dict[str, Path], folder: Path) -> None:
 def run_case(case: str, code: Path, folder: Path) -> dict[str, Any]:
     """Run a case in a new process with a checkout's package, and sample its memory."""
     function, arguments = CASES[case]
-    command = ("-m", "bench._support.throughput_cases", function, json.dumps(arguments))
+    command = ("-m", "bench.support.throughput_cases", function, json.dumps(arguments))
     variables, peak = {"PYTHONPATH": f"{code}:{PROJECT}", "OMP_NUM_THREADS": "1"}, 0
     with ThreadPoolExecutor(1) as thread:
         running = thread.submit(python_cpu_seconds, folder, None, *command, **variables)

@@ -23,24 +23,24 @@ from typing import Any, NamedTuple
 import numpy as np
 
 import features
-from bench._support._mot_metrics import Truth, evaluate_tracks, percent
-from bench._support.anomalous_people import POSE_NETWORK
-from bench._support.machine import save, shared
-from bench._support.quality import require_evaluator, require_files
-from features.cli._short_forms.dotted_keys import apply_overrides, locate_code
+from bench.support._mot_metrics import Truth, evaluate_tracks, percent
+from bench.support.anomalous_people import POSE_NETWORK
+from bench.support.machine import save, shared
+from bench.support.quality import require_evaluator, require_files
 from features.cli.shared.configs import parse_overrides
+from features.cli.short_forms.dotted_keys import apply_overrides, locate_code
 from features.config.resolve import resolve
 from features.config.schema import Config, open_store, read_config, read_config_keys
 from features.config.stages import Stages
 from features.errors import ConfigError, FeaturesError
-from features.exchange.export._mot import LINE, convert_tracks
 from features.exchange.export.contents import read_contents
+from features.exchange.export.mot import LINE, convert_tracks
 from features.extract.pretrained.weights import allow_missing_weights
 from features.installation import find_config_file
-from features.pipeline._commands.compute import COMPUTE_CONFIG_KEYS
-from features.pipeline._planning.run_loader import open_dataset
-from features.pipeline._state.sources import scan_cache_for
-from features.video._image_folders.image_rate import RATE_FILE
+from features.pipeline.commands.compute import COMPUTE_CONFIG_KEYS
+from features.pipeline.planning.run_loader import open_dataset
+from features.pipeline.state.dataset.sources import scan_cache_for
+from features.video.image_folders.image_rate import RATE_FILE
 from features.video.sampling import sampled_frames
 
 NAMES = ["TUD-Campus", "KITTI-17", "MOT16-09", "TUD-Stadtmitte", "PETS09-S2L1", "MOT16-11"]
@@ -174,7 +174,7 @@ def limit_rate(keys: Keys, source_fps: float, max_fps: float) -> Keys:
     """Make a config sample at most `max_fps`. A slower video keeps its rate, since `fps` would repeat its frames."""
     fps = min(source_fps, max_fps)
     _, stages = resolve_tracks(keys)
-    if stages.sampling._nominal_rate(source_fps) <= fps:
+    if stages.sampling.nominal_rate(source_fps) <= fps:
         return keys
     return apply_overrides(keys, parse_overrides(["frames.policy=fps", "frames.every=1", f"frames.fps={fps}"]))
 

@@ -18,9 +18,9 @@ from typing import Any
 import cv2
 import numpy as np
 
-from bench._support.machine import save
-from bench._support.tracking_metrics import TrackingCounts, Trajectories, count_tracking_errors
-from bench._support.two_way_cost import PEOPLE, measure_costs
+from bench.support.machine import save
+from bench.support.tracking_metrics import TrackingCounts, Trajectories, count_tracking_errors
+from bench.support.two_way_cost import PEOPLE, measure_costs
 from features.config.schema import read_config_keys
 from features.extract.tracks.backend import Detections
 from features.installation import find_config_file

@@ -16,13 +16,13 @@ from typing import Any
 import numpy as np
 
 import features
-from bench._support import anomalous_people as anomalous
-from bench._support.falls import CROWD_CLIPS, _tracking_errors
-from bench._support.machine import save, shared
-from bench._support.reference_people import clip_file
-from bench._support.tracking_metrics import TrackingCounts
 from bench.mot17 import BOTSORT, TWO_WAY
 from bench.small_people import WEIGHTS
+from bench.support import anomalous_people as anomalous
+from bench.support.falls import CROWD_CLIPS, _tracking_errors
+from bench.support.machine import save, shared
+from bench.support.reference_people import clip_file
+from bench.support.tracking_metrics import TrackingCounts
 from bench.tracks import print_rows
 from features.datasets.people import NO_TRACK_ID
 

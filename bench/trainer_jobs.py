@@ -23,8 +23,8 @@ from typing import Any
 
 import numpy as np
 
-from bench._support.machine import save
 from bench.commands import COMMAND, PROJECT, UNDER_SNAKEMAKE
+from bench.support.machine import save
 
 SIZES = (20, 2000)
 CHANNELS, CLIP_FRAMES = 1024, 16

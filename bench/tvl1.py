@@ -29,8 +29,8 @@ import av
 import cv2
 import numpy as np
 
-from bench._support.machine import restart_with_huge_pages, save, shared
 from bench.commands import COMMAND
+from bench.support.machine import restart_with_huge_pages, save, shared
 from features.extract.feature import Machine
 from features.extract.flow.tvl1 import Tvl1Backend, Tvl1Recipe
 from features.extract.frames.recipe import FramesRecipe

@@ -22,14 +22,14 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from bench._support import unusual_videos
-from bench._support.comparison import read_evaluation
-from bench._support.machine import save, shared
+from bench.support import unusual_videos
+from bench.support.comparison import read_evaluation
+from bench.support.machine import save, shared
 from features.config.defaults import default_features
-from features.config.writer import write_config
-from features.evaluate.alarms import find_alarms
-from features.evaluate.baselines import BASELINES
+from features.config.files.writer import write_config
+from features.evaluate.baselines.catalogue import BASELINES
 from features.evaluate.evaluation import Evaluation, ResultRow
+from features.evaluate.events.alarms import find_alarms
 from features.evaluate.scores import Scores
 from features.models.events import median_smooth
 from features.models.unusual.recipe import CUES
@@ -57,7 +57,7 @@ DEPENDENCIES = {"boxes": ["flow"], "poses": ["boxes"], "tracks": ["poses"], "obj
 class Case:
     """One benchmark case.
 
-    videos    name of a function in `bench._support.unusual_videos`
+    videos    name of a function in `bench.support.unusual_videos`
     normal    seconds of normal footage for the main table
     growing   other amounts of normal footage, tried with `unusual` only
     held_out  amounts of normal footage after which false alarms are counted, on the videos of `VIDEOS_held_out`

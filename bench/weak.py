@@ -18,7 +18,7 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-from bench._support.machine import save
+from bench.support.machine import save
 from features.datasets.base import ABNORMAL, NORMAL, Annotation
 from features.models.arnet import model
 from features.models.arnet.network import init_random as init_arnet

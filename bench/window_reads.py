@@ -1,6 +1,6 @@
 """CPU time of a shuffled training sample in each storage format: `python -m bench.window_reads`.
 
-Each kind of sample is read from 330 videos (`_support/loading_data.py`), by a shuffling `DataLoader` without workers
+Each kind of sample is read from 330 videos (`support/loading_data.py`), by a shuffling `DataLoader` without workers
 or batches, from the page cache. `zarr`, `hdf5` and `unpacked` use `features.torch`. `npy` and `h5py` are plain datasets
 that keep every file open: memory maps of the physical values, and the HDF5 files without a chunk cache. All must return
 the same values. Each variant has its own process and caches; they take turns, and results are medians of the rounds.
@@ -32,14 +32,14 @@ import numpy as np
 import torch
 from torch.utils.data import DataLoader, Dataset, RandomSampler
 
-from bench._support.loading_data import DISTINCT_VIDEOS, FILES, VIDEOS, artifact_path, write_videos
-from bench._support.machine import save, shared
 from bench.large_store import private_bytes
+from bench.support.loading_data import DISTINCT_VIDEOS, FILES, VIDEOS, artifact_path, write_videos
+from bench.support.machine import save, shared
 from features.extract.clips.segments import average_segments
 from features.extract.clips.table import ClipRows, ClipsWriter
 from features.models.base import Features
+from features.store.arrays.unpacked import UnpackedArtifact
 from features.store.artifact import Artifact, open_writer
-from features.store.unpacked import UnpackedArtifact
 from features.torch import Bags, Windows
 
 VARIANTS = ("npy", "zarr", "hdf5", "unpacked", "h5py")

@@ -14,8 +14,8 @@ from pathlib import Path
 import av
 import numpy as np
 
-from bench._support.machine import save, shared
 from bench.acceptance import run_config
+from bench.support.machine import save, shared
 from features.extract.adapters.huggingface import find_model
 
 MODEL = "microsoft/xclip-base-patch32"

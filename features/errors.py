@@ -27,14 +27,14 @@ A message is one line that states what is wrong, where, and what to do. Only lis
 import re
 from typing import Self
 
-from features.utils.urls import redact
+from features.utils.text.urls import redact
 
 # Maximum message length in characters. Messages can quote file contents of any length.
 LONGEST = 480
 # The words that introduce a list of valid choices, which does not count towards that length.
 _BEFORE_CHOICES = re.compile(r"; available: |\bone of:? | differs between the (?:projects|configs) ")
 # Every config has a recipe for frames, but by default they are decoded again whenever they are needed.
-_FRAMES_NOT_STORED = "frames are not stored; set frames: lossless or frames: jpeg under 'features' in the config"
+FRAMES_NOT_STORED = "frames are not stored; set frames: lossless or frames: jpeg under 'features' in the config"
 
 
 class FeaturesError(Exception):

@@ -9,7 +9,7 @@ from pydantic import BaseModel, ValidationError
 from pydantic_core import ErrorDetails
 
 from features.errors import ConfigError
-from features.registry import nearest
+from features.registry import did_you_mean
 
 _EXPECTED = {
     "tuple_type": "a list",
@@ -54,7 +54,7 @@ def require_known(what: str, names: Iterable[Any], known: Iterable[str], word: s
         ConfigError: A name is not in `known`.
     """
     known = list(known)  # not a set: names from YAML may be unhashable lists or mappings
-    if unknown := [f"{name!r}{nearest(str(name), known)}" for name in names if name not in known]:
+    if unknown := [f"{name!r}{did_you_mean(str(name), known)}" for name in names if name not in known]:
         raise ConfigError(f"{what} has no {word} {' or '.join(unknown)}; available: {', '.join(known) or 'none'}")
 
 
@@ -90,7 +90,9 @@ def _describe_first(errors: list[ErrorDetails], kind: type[BaseModel]) -> Valida
     where = ".".join(map(str, path))
     if first["type"] == "extra_forbidden":
         known = _fields(kind, path[:-1])
-        return ValidationProblem(where, f"unknown name{nearest(str(path[-1]), known)}; available: {', '.join(known)}")
+        return ValidationProblem(
+            where, f"unknown name{did_you_mean(str(path[-1]), known)}; available: {', '.join(known)}"
+        )
     if first["type"] == "missing":
         return _missing_value_problem(path, first["input"])
     return ValidationProblem(where, _describe_value([each for each in errors if _error_location(each) == path]))
@@ -128,7 +130,7 @@ def _describe_value(errors: list[ErrorDetails]) -> str:
     if first["type"] == "too_long":
         return f"expected no more than {first['ctx']['max_length']} values; found {found!r}"
     choices = re.findall("'([^']+)'", first["ctx"]["expected"]) if first["type"] == "literal_error" else ()
-    return f"{first['msg'].replace('Input should be', 'expected')}; found {found!r}{nearest(str(found), choices)}"
+    return f"{first['msg'].replace('Input should be', 'expected')}; found {found!r}{did_you_mean(str(found), choices)}"
 
 
 def _advice(expected: str, found: Any) -> str:
@@ -146,13 +148,13 @@ def _fields(kind: type[BaseModel], path: list[int | str]) -> Iterable[str]:
     """Return the valid field names at a path in a pydantic model."""
     for part in path:
         if part in kind.model_fields:
-            kind = next(_nested_models(kind.model_fields[str(part)].annotation), kind)
+            kind = next(nested_models(kind.model_fields[str(part)].annotation), kind)
     return kind.model_fields
 
 
-def _nested_models(annotation: Any) -> Iterator[type[BaseModel]]:
+def nested_models(annotation: Any) -> Iterator[type[BaseModel]]:
     """Yield the pydantic models that occur anywhere in a type annotation."""
     if isinstance(annotation, type) and issubclass(annotation, BaseModel):
         yield annotation
     for inner in get_args(annotation):
-        yield from _nested_models(inner)
+        yield from nested_models(inner)

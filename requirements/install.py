@@ -285,7 +285,7 @@ def list_modules() -> set[str]:
 def install_torchvision_hook() -> None:
     """Let every program of this environment import torchvision, although torch-cpu.lock has its CUDA build."""
     packages = Path(sysconfig.get_path("purelib"))
-    shutil.copyfile(HERE.parent / "features/utils/_torchvision_hook.py", packages / f"{TORCHVISION_HOOK}.py")
+    shutil.copyfile(HERE.parent / "features/utils/process/torchvision_hook.py", packages / f"{TORCHVISION_HOOK}.py")
     (packages / f"{TORCHVISION_HOOK}.pth").write_text(f"import {TORCHVISION_HOOK}; {TORCHVISION_HOOK}.install()\n")
 
 

@@ -13,7 +13,7 @@ import pytest
 from features.errors import ConfigError
 from features.extract.runtime.devices import configure_machine, gpu_count
 from features.extract.runtime.gpu_check import check_device, cuda_problem
-from features.utils.system import usable_cores
+from features.utils.process.system import usable_cores
 
 DEVICE_VARIABLE = "FEATURES_TEST_DEVICE"
 TESTS = Path(__file__).parent

@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 import features
-from features._user_code.object_graph import NotCarried, find_lost_value
 from features.errors import ConfigError, Damaged
-from features.store._inspection.verify import _describe_error
+from features.store.inspection.verify import _describe_error
+from features.user_code.object_graph.nodes import NotCarried, find_lost_value
 from tests.support.lab import write_video
 
 

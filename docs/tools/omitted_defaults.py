@@ -4,15 +4,15 @@ import importlib
 import json
 from collections.abc import Iterator
 
-from features._user_code.references import is_reference
 from features.installation import PACKAGE_DIR
 from features.recipe import Recipe
 from features.registry import _ADAPTERS, BUILTIN, find
-from features.store._omitted_defaults import ANY_PLUGIN, USER_CODE, declared_defaults
+from features.store.lookup.omitted_defaults import ANY_PLUGIN, USER_CODE, declared_defaults
+from features.user_code.references import is_reference
 
 
 def defaults_table() -> str:
-    """Return the content of `features/store/_omitted_defaults.json`, with one line per recipe."""
+    """Return the content of `features/store/lookup/omitted_defaults.json`, with one line per recipe."""
     classes = {f"{group}/{USER_CODE}": find(group, USER_CODE) for group in _ADAPTERS}
     for kind in BUILTIN["feature"]:
         if not hasattr(base := find("feature", kind), "backend"):  # its backends are subclasses

@@ -16,12 +16,12 @@ from features.registry import BUILTIN, find
 
 # Selector -> class that is nested in a recipe and has its own table.
 NESTED_CLASSES = {
-    "dataset holdout": "features.datasets._holdout:HoldOutOptions",
+    "dataset holdout": "features.datasets.holdout:HoldOutOptions",
     "boxes kept": "features.extract.boxes.select:DetectionFilter",
     "boxes tiles": "features.extract.boxes.recipe:BoxesRecipe",
-    "clips view": "features.extract.clips.view:View",
-    "clips resize": "features.extract.clips.view:Resize",
-    "clips flow": "features.extract.clips.view:FlowView",
+    "clips view": "features.extract.clips.preprocessing.view:View",
+    "clips resize": "features.extract.clips.preprocessing.view:Resize",
+    "clips flow": "features.extract.clips.preprocessing.view:FlowView",
 }
 # Fields that a config does not set: recorded values, and nested classes whose options it sets directly.
 HIDDEN_FIELDS = {

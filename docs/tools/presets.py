@@ -2,8 +2,8 @@
 
 from collections.abc import Iterator
 
+from features.extract.clips.preprocessing.view import CROP_COUNTS, FlowView, View
 from features.extract.clips.presets import ALL_PRESETS, ClipPreset
-from features.extract.clips.view import CROP_COUNTS, FlowView, View
 
 # Crop scheme -> index of the center crop.
 CENTER_CROP = {"torchvision": 4, "gowtham": 2, "centre-first": 0, "vadclip": 0, "centre-corners": 0}

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any
 
 from features.cli.shared import arguments, output, stores
 from features.errors import ConfigError, StoreError
-from features.utils._text import and_more
-from features.utils.formatting import format_count, printable
+from features.utils.text.formatting import format_count, printable
+from features.utils.text.layout import and_more
 
 if TYPE_CHECKING:
     from features.forensics.compare.finding import DiffResult

@@ -31,9 +31,9 @@ from features.utils._packages import (
     tested_version_remedy,
     unmet_requirement,
 )
-from features.utils.formatting import format_count, format_size
-from features.utils.quoting import quote_shell
-from features.utils.system import NVIDIA_GPUS, usable_cores
+from features.utils.process.system import NVIDIA_GPUS, usable_cores
+from features.utils.text.formatting import format_count, format_size
+from features.utils.text.quoting import quote_shell
 
 EXAMPLE = """
 features doctor
@@ -235,8 +235,8 @@ def check_devices() -> DoctorCheck:
 
 def _describe_missing_gpu(cuda: str | None) -> str:
     """Say what it means that this machine has no GPU. A login node has none, but its jobs may."""
-    from features.cluster._site.sbatch import Sbatch, Verdict
     from features.cluster.partitions import list_partitions
+    from features.cluster.site.sbatch import Sbatch, Verdict
 
     facts = ", ".join([f"torch is built for {f'CUDA {cuda}' if cuda else 'CPU only'}", *_visible_devices()])
     with_gpus = [partition for partition in list_partitions() if partition.gpus]
@@ -323,7 +323,7 @@ def check_torchvision() -> DoctorCheck:
 
 def check_disk(store: Path) -> Iterator[DoctorCheck]:
     """Check the free disk space and that the store's folder is writable."""
-    from features.store.layout import _is_store, may_become_store
+    from features.store.layout import is_store_folder, may_become_store
 
     folder = next(path for path in (store.absolute(), *store.absolute().parents) if path.is_dir())
     remark = "" if folder == store.absolute() else f" ({store} does not exist yet; checking its parent)"
@@ -340,7 +340,7 @@ def check_disk(store: Path) -> Iterator[DoctorCheck]:
         yield DoctorCheck(
             "store writable", "note", f"no ({error.strerror}): reading works, computing needs another store"
         )
-    if _is_store(store):
+    if is_store_folder(store):
         yield check_store_layout(store)
     elif store.exists() and not (store.is_dir() and may_become_store(store)):
         yield DoctorCheck(

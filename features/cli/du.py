@@ -9,9 +9,9 @@ from dataclasses import asdict
 from typing import Any
 
 from features.cli.shared import arguments, output, stores
-from features.store._inspection.usage import disk_usage, overhead_bytes
-from features.utils.formatting import format_size
-from features.utils.quoting import quote_shell
+from features.store.inspection.usage import disk_usage, overhead_bytes
+from features.utils.text.formatting import format_size
+from features.utils.text.quoting import quote_shell
 
 EXAMPLE = """
 features du
@@ -28,7 +28,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Print the disk usage."""
     store = stores.open_stores(args)
-    rows = disk_usage(store.path, store.roots())
+    rows = disk_usage(store.path, store.manifests())
     result = {
         "store": str(store.path),
         "rows": [asdict(row) for row in rows],

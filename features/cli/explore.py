@@ -38,7 +38,7 @@ def run(args: argparse.Namespace) -> int:
         raise ConfigError("no display found; pass --save FILE.rrd and open the file on a machine with a display")
     if args.save and not args.save.parent.is_dir():
         raise ConfigError(f"there is no folder {args.save.parent} for {args.save.name}; create it, or change --save")
-    from features.exchange.view._lookup import reject_source_as_output
+    from features.exchange.view.lookup import reject_source_as_output
     from features.exchange.view.overlays import frame_range
     from features.exchange.view.rerun_viewer import show_in_rerun
     from features.exchange.view.videos import open_video, scoring_models, select_scores

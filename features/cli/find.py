@@ -11,11 +11,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from features.cli.shared import arguments, output, stores
-from features.utils.formatting import printable
+from features.utils.text.formatting import printable
 
 if TYPE_CHECKING:
     from features.exchange.search import SearchMatch, SearchResult
-    from features.pipeline._commands.source_frames import SourceFrames
+    from features.pipeline.commands.source_frames import SourceFrames
 
     Sources = dict[tuple[str, str], SourceFrames]
 
@@ -56,7 +56,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Print the best matches."""
     from features.exchange.search import search
-    from features.pipeline._commands.source_frames import SourceFrames
+    from features.pipeline.commands.source_frames import SourceFrames
 
     library = stores.open_library(args)
     videos = [pair for name in args.names for pair in stores.select_videos(library, name)]
@@ -64,7 +64,7 @@ def run(args: argparse.Namespace) -> int:
     shown = {(moment.dataset, moment.video) for moment in results.moments}
     sources = {pair: SourceFrames.from_store(library, pair[1], library.source(*pair)) for pair in shown}
     if args.html:
-        from features.utils.atomic import write_text
+        from features.utils.files.atomic import write_text
 
         write_text(args.html, _page(args.sentence, results, sources))
     output.print_result(args, _results_to_json(results, sources), lambda: _format_results(results, sources, args.html))
@@ -73,7 +73,7 @@ def run(args: argparse.Namespace) -> int:
 
 def _page(sentence: str, results: "SearchResult", sources: "Sources") -> str:
     """Render an HTML page with the image of each match."""
-    from features.report.templates import render_template
+    from features.report.rendering import render_template
 
     def position(moment: "SearchMatch", seconds: float) -> str:
         return sources[moment.dataset, moment.video].describe(seconds, 0)
@@ -87,7 +87,7 @@ def _results_to_json(results: "SearchResult", sources: "Sources") -> dict[str, o
     for entry, moment in zip(moments, results.moments, strict=True):
         source = sources[moment.dataset, moment.video]
         entry["source_frame"] = source.frame_at(moment.seconds)
-        entry |= {name: entry[name] + source._delay for name in ("seconds", "first", "last")}
+        entry |= {name: entry[name] + source.delay for name in ("seconds", "first", "last")}
     return {**asdict(results), "moments": moments}
 
 

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any
 
 from features.cli.shared import arguments, configs, output
 from features.errors import ConfigError
-from features.store.naming import config_name
-from features.utils.formatting import printable
+from features.store.lookup.naming import config_name
+from features.utils.text.formatting import printable
 
 if TYPE_CHECKING:
     from features.exchange.importer import ImportResult
@@ -103,8 +103,8 @@ def _add_clips(parser: argparse._ArgumentGroup) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Import the files and print the counts and failures. Return 1 if anything failed."""
-    from features.config._store_variable import warn_of_ignored_variable
-    from features.exchange.importer import RemarkCollector, import_all, import_config
+    from features.config.store_variable import warn_of_ignored_variable
+    from features.exchange.importer import WarningCollector, import_all, import_config
 
     parameters = _parameters(args)
     tracks = parameters.pop("tracks", None)
@@ -115,7 +115,7 @@ def run(args: argparse.Namespace) -> int:
     overrides = configs.parse_overrides(args.config)
     limit = {"limit": overrides["limit"]} if "limit" in overrides else {}
     name = config_name([args.config_file], {**limit, "features": {args.what: "import"}})
-    with RemarkCollector() as remarks:
+    with WarningCollector() as remarks:
         imported = import_all(config, kinds, name)
     result = {"imported": [asdict(each) for each in imported], "remarks": remarks.lines}
     output.print_result(args, result, lambda: _format_import_summary(imported, remarks.lines))

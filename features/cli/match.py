@@ -19,11 +19,11 @@ from features.cli.provenance import format_recipe_line
 from features.cli.shared import arguments, configs, output
 from features.errors import ConfigError, FeaturesError
 from features.forensics.match_store import PublishedRecipe, is_store, published_recipes
-from features.store._inspection.provenance import iter_weights
-from features.store._inspection.recipe_diff import RecipeDifference, diff_metadata, format_value
+from features.store.inspection.provenance import iter_weights
+from features.store.inspection.recipe_diff import RecipeDifference, diff_metadata, format_value
 from features.store.library import Library
-from features.utils.formatting import format_count, printable
-from features.utils.urls import redact
+from features.utils.text.formatting import format_count, printable
+from features.utils.text.urls import redact
 
 if TYPE_CHECKING:
     from features.forensics.match import MatchResult, RankedCandidate
@@ -108,7 +108,7 @@ def _run_on_set(args: argparse.Namespace) -> int:
 def _own_recipes(args: argparse.Namespace) -> tuple[Mapping[str, Any], str]:
     """Return (kind -> recipe of the user's config, error). There are no recipes without a valid config."""
     from features.config.resolve import resolve
-    from features.pipeline._planning.run_loader import open_dataset
+    from features.pipeline.planning.run_loader import open_dataset
 
     if args.config_file is arguments.DEFAULT_CONFIG and not args.config_file.exists():
         return {}, ""
@@ -205,10 +205,10 @@ def _format_result_lines(
     result: Mapping[str, Any], findings: Sequence[str], matched: "MatchResult | None"
 ) -> Iterator[str]:
     if matched is not None:
-        from features.forensics.match_recipes import _SHAPE_DIFFERS
+        from features.forensics.match_recipes import SHAPE_DIFFERS
 
         near = [f"{each.name} {each.cosine:.3f}" for each in matched.ranking]
-        impossible = [f"{name}: {why}" for name, why in matched.impossible.items() if why.startswith(_SHAPE_DIFFERS)]
+        impossible = [f"{name}: {why}" for name, why in matched.impossible.items() if why.startswith(SHAPE_DIFFERS)]
         yield from (" | ".join([*near, *impossible]), "")
     yield from findings
     if matched is not None:

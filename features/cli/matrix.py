@@ -16,16 +16,16 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from features.cli.shared import arguments, configs, output
-from features.cli.shared._execution import lock_work_folder
-from features.cli.shared.progress import show_progress
+from features.cli.shared.running.execution import lock_work_folder
+from features.cli.shared.running.progress import show_progress
 from features.errors import ConfigError
 from features.installation import find_config_file
-from features.store.naming import config_name, work_folder_name
-from features.utils.formatting import format_percent, printable
-from features.utils.system import usable_cores
+from features.store.lookup.naming import config_name, work_folder_name
+from features.utils.process.system import usable_cores
+from features.utils.text.formatting import format_percent, printable
 
 if TYPE_CHECKING:
-    from features.report.matrix import CrossDatasetMatrix
+    from features.report.runs.matrix import CrossDatasetMatrix
 
 EXAMPLE = """
 features matrix ped2.yaml avenue.yaml
@@ -47,10 +47,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Compute the missing results and print the matrix."""
-    from features.config._store_variable import warn_of_ignored_variable
     from features.config.schema import load_config, open_store
-    from features.report.columns import find_metric
-    from features.report.matrix import build_matrix
+    from features.config.store_variable import warn_of_ignored_variable
+    from features.report.results.columns import find_metric
+    from features.report.runs.matrix import build_matrix
     from features.store.library import Library
 
     metric = find_metric(args.metric)
@@ -68,9 +68,9 @@ def run(args: argparse.Namespace) -> int:
     results = build_matrix(library, cells, metric)
     output.print_result(args, results.to_json(), lambda: _text(results))
     print(*_report_lines(files), sep="\n", file=sys.stderr if args.json else sys.stdout)
-    for name in results.unjudged:
+    for name in results.unevaluated:
         print(f"no {metric.title} on {name} for at least one model; see its report for the reason", file=sys.stderr)
-    return int(any(failed) or bool(results.unjudged))
+    return int(any(failed) or bool(results.unevaluated))
 
 
 def dataset_names(files: Sequence[Path]) -> Iterator[str]:
@@ -79,7 +79,7 @@ def dataset_names(files: Sequence[Path]) -> Iterator[str]:
     Raises ConfigError if a config trains no model, writes to a different store, or repeats a dataset name.
     """
     from features.config.schema import load_config
-    from features.pipeline._planning.run_loader import open_dataset
+    from features.pipeline.planning.run_loader import open_dataset
 
     seen: dict[str, Path] = {}
     store = load_config(files[0]).store[0].absolute()
@@ -103,11 +103,11 @@ def write_cross_config(file: Path, learned: Path, name: str) -> Path:
 
     The dataset is renamed to `name`, so that `features ls` and other commands can tell these scores from its own.
     """
-    from features.config._origin import generated_file
+    from features.config.files.origin import generated_file
+    from features.config.files.writer import write_config
     from features.config.resolve import resolve
     from features.config.schema import expand_paths, load_config
-    from features.config.writer import write_config
-    from features.pipeline._planning.run_loader import open_dataset
+    from features.pipeline.planning.run_loader import open_dataset
 
     config = load_config(learned)
     roles = resolve(config, open_dataset(config).name).roles
@@ -126,9 +126,9 @@ def write_cross_config(file: Path, learned: Path, name: str) -> Path:
 def _run(file: Path, cores: int, title: str) -> bool:
     """Run a config, name its failed videos and models, and return whether there are any."""
     from features.config.schema import load_config
-    from features.pipeline._commands.launcher import run_workflow
-    from features.pipeline._state.plan import new_plan_folder
-    from features.pipeline._state.receipts import failed_models, failed_videos
+    from features.pipeline.commands.launcher import run_workflow
+    from features.pipeline.state.plan import new_plan_folder
+    from features.pipeline.state.receipts import failed_models, failed_videos
 
     print(title, file=sys.stderr, flush=True)
     work = load_config(file).work
@@ -145,7 +145,7 @@ def _run(file: Path, cores: int, title: str) -> bool:
 def _report_lines(files: Mapping[str, Path]) -> list[str]:
     """Name the reports that remain of these runs (dataset -> config file). A work folder holds that of its last run."""
     from features.config.schema import load_config
-    from features.pipeline._state.report_outputs import report_path
+    from features.pipeline.state.report_outputs import report_path
 
     loaded = {name: load_config(file) for name, file in files.items()}
     last_in_folder = {config.work.resolve(): name for name, config in loaded.items()}

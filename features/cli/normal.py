@@ -16,11 +16,11 @@ from features.cli.shared import arguments, output, stores
 from features.cli.shared.trained_model import select_trained_model
 from features.errors import ConfigError
 from features.store.library import Library
-from features.utils.formatting import printable
+from features.utils.text.formatting import printable
 
 if TYPE_CHECKING:
     from features.models.unusual.marks import Mark
-    from features.pipeline._commands.feedback import FeedbackModel
+    from features.pipeline.commands.feedback import FeedbackModel
 
 EXAMPLE = """
 features normal Test003 0:14
@@ -67,7 +67,7 @@ def run(args: argparse.Namespace) -> int:
 
 def _add_mark(args: argparse.Namespace, library: Library) -> None:
     from features.models.unusual.marks import summarise_mark
-    from features.pipeline._commands.feedback_marks import describe_mark, mark_from_alarm, mark_from_video
+    from features.pipeline.commands.feedback_marks import describe_mark, mark_from_alarm, mark_from_video
 
     file = _alarm_file(args.moment)
     learned, mark = (
@@ -82,7 +82,7 @@ def _add_mark(args: argparse.Namespace, library: Library) -> None:
 
 def _undo(args: argparse.Namespace, library: Library) -> None:
     """Remove the mark at the given moment, or else the latest one."""
-    from features.pipeline._commands.feedback_marks import describe_mark
+    from features.pipeline.commands.feedback_marks import describe_mark
 
     marks = _matching_marks(args, library)
     _require_one_model(marks, args.moment)
@@ -94,7 +94,7 @@ def _undo(args: argparse.Namespace, library: Library) -> None:
 
 def _matching_marks(args: argparse.Namespace, library: Library) -> list[tuple["FeedbackModel", "Mark"]]:
     """Return the marks of the given alarm file or time, or else all marks, each with its model."""
-    from features.pipeline._commands.feedback import feedback_models
+    from features.pipeline.commands.feedback import feedback_models
 
     marks = [(model, mark) for model in feedback_models(library, args.model) for mark in model.recipe.normal]
     if file := _alarm_file(args.moment):
@@ -117,8 +117,8 @@ def _require_one_model(marks: Sequence[tuple["FeedbackModel", "Mark"]], event: S
 
 def _list_marks(args: argparse.Namespace, library: Library) -> None:
     from features.models.unusual.marks import summarise_mark
-    from features.pipeline._commands.feedback import feedback_models
-    from features.pipeline._commands.feedback_marks import describe_mark
+    from features.pipeline.commands.feedback import feedback_models
+    from features.pipeline.commands.feedback_marks import describe_mark
 
     rows = [
         (learned.name, describe_mark(library, learned, mark), summarise_mark(mark))
@@ -130,8 +130,8 @@ def _list_marks(args: argparse.Namespace, library: Library) -> None:
 
 
 def _save_marks(args: argparse.Namespace, learned: "FeedbackModel", marks: Sequence["Mark"]) -> None:
-    from features.config.writer import is_generated_config
-    from features.pipeline._commands.feedback import apply_marks
+    from features.config.files.writer import is_generated_config
+    from features.pipeline.commands.feedback import apply_marks
 
     if not apply_marks(stores.open_stores(args), learned, marks):
         normal = json.dumps([mark.data() for mark in marks])
@@ -148,13 +148,13 @@ def _alarm_file(moment: Sequence[str]) -> Path | None:
 
 def _video_and_seconds(args: argparse.Namespace, library: Library) -> tuple[str, float]:
     """Return the video name and a timestamp in seconds, given a time in a player or a source frame number."""
-    from features.pipeline._commands.scored_videos import find_scored_video, load_source_frames
+    from features.pipeline.commands.scored_videos import find_scored_video, load_source_frames
 
     match = _FRAME_PATTERN.fullmatch(" ".join(args.moment))
     if not match:
         video, seconds = parse_video_and_time(args.moment)
         with suppress(ConfigError):  # a mark can be removed after its video has left the store
-            seconds -= load_source_frames(library, find_scored_video(library, video, args.model))._delay
+            seconds -= load_source_frames(library, find_scored_video(library, video, args.model)).delay
         return video, seconds
     frames = load_source_frames(library, find_scored_video(library, match[1], args.model))
     return match[1], frames.seconds_of(int(match[2].replace(",", "")))

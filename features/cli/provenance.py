@@ -11,9 +11,9 @@ from textwrap import shorten
 from typing import Any
 
 from features.cli.shared import arguments, output, stores
-from features.store._inspection.provenance import _describe_software, input_digests, iter_weights, trace_provenance
-from features.store._inspection.recipe_diff import format_value
-from features.utils.formatting import printable
+from features.store.inspection.provenance import describe_software, input_digests, iter_weights, trace_provenance
+from features.store.inspection.recipe_diff import format_value
+from features.utils.text.formatting import printable
 
 EXAMPLE = """
 features provenance plaza/test/1/flow
@@ -49,7 +49,7 @@ def _tree(
     printed.add(key)
     yield f"{indent}  by {format_recipe_line(artifact['recipe'])}"
     if "user_code" in artifact:
-        yield from (printable(f"{indent}  {topic} {text}") for topic, text in _describe_software(artifact).items())
+        yield from (printable(f"{indent}  {topic} {text}") for topic, text in describe_software(artifact).items())
     for name, digest in iter_weights(artifact["recipe"]):
         yield f"{indent}  weights {digest[:12]} ({printable(name)})"
     for role, entry in artifact["inputs"].items():

@@ -5,7 +5,7 @@ from typing import Any
 
 from features.cli.shared import arguments, output, stores
 from features.store.artifact import Artifact
-from features.utils.formatting import format_size
+from features.utils.text.formatting import format_size
 
 EXAMPLE = """
 features show plaza/test/1/flow

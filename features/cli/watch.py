@@ -23,7 +23,6 @@ from typing import TYPE_CHECKING, TextIO
 
 import numpy as np
 
-from features._user_code.output import reserve_stdout
 from features.cli.shared import arguments, stores
 from features.cli.shared.trained_model import select_trained_model
 from features.errors import ConfigError, SourceError, Transient
@@ -33,10 +32,11 @@ from features.live.alarm_log import print_status
 from features.live.chunks import Chunk, read_chunks
 from features.live.history import StreamHistory
 from features.live.status_log import STATUS_WORDS
-from features.utils.credentials import variable_names
-from features.video._live.state import SourceState
-from features.video.ignore_regions import ignored_pixels, outline_ignored, parse_region
-from features.video.stream import ConnectionEvent, _IncompleteDownload
+from features.user_code.running.output import reserve_stdout
+from features.utils.text.credentials import variable_names
+from features.video.live.state import SourceState
+from features.video.live.stream import ConnectionEvent, IncompleteDownload
+from features.video.regions.ignored import ignored_pixels, outline_ignored, parse_region
 
 if TYPE_CHECKING:
     from features.live.scorer import LiveScorer
@@ -124,15 +124,15 @@ def run(args: argparse.Namespace) -> int:
 
 def _watch(args: argparse.Namespace, stdout: TextIO) -> None:
     """Score the source chunk by chunk until it ends. Ignored regions are hidden from the model but not in clips."""
-    from features.config._training_footage import Footage, footage_caveats, require_training_clock
-    from features.config.trained import load_trained_stages
+    from features.config.trained.footage import Footage, footage_caveats, require_training_clock
+    from features.config.trained.loading import load_trained_stages
     from features.extract.runtime.devices import configure_machine
     from features.live.scorer import LiveScorer
     from features.live.stream_scorer import stream_scorer
     from features.live.watcher import Watcher
     from features.pipeline.checks.stale_results import require_training_files
     from features.store.library import Library
-    from features.video.stored_regions import to_stored_region
+    from features.video.regions.stored import to_stored_region
 
     regions = [parse_region(text) for text in args.ignore]
     store = stores.open_stores(args)
@@ -149,7 +149,7 @@ def _watch(args: argparse.Namespace, stdout: TextIO) -> None:
     args.out.mkdir(parents=True, exist_ok=True)
     source = SourceState()
     live = args.paced or not can_wait
-    parts = read_chunks(args.source, stages.sampling, args.piece, live, args.paced, causes=True, _state=source)
+    parts = read_chunks(args.source, stages.sampling, args.piece, live, args.paced, causes=True, state=source)
     too_short = SourceError(f"{args.source}: the source ended before there were enough frames to score")
     early_events, first = _await_first_chunk(parts)
     if first is None:
@@ -174,7 +174,7 @@ def _watch(args: argparse.Namespace, stdout: TextIO) -> None:
     with hook as command, Watcher(stream, recent, folder, command, model, args.alarms_only, source, stdout) as watcher:
         try:
             _feed(watcher, chain(early_events, [first], parts), args.source, ignored)
-        except _IncompleteDownload as error:  # the frames that did arrive still get their alarms and hooks
+        except IncompleteDownload as error:  # the frames that did arrive still get their alarms and hooks
             incomplete = error
     if incomplete or not recent.frames:
         raise incomplete or too_short
@@ -206,9 +206,9 @@ def _await_first_chunk(parts: Iterator[Chunk | ConnectionEvent]) -> tuple[list[C
 
 def _name_model(library: "Library", model: str, label: str) -> str:
     """Name a training and which of its models is used, and also its config if there was a choice."""
-    from features.config._trained_lookup import chosen_config
-    from features.config.trained import find_training_manifest
-    from features.store._runs.names import with_limit
+    from features.config.trained.loading import find_training_manifest
+    from features.config.trained.lookup import chosen_config
+    from features.store.runs.names import with_limit
 
     training = find_training_manifest(library, model)
     chosen = chosen_config(library, model, training)
@@ -230,5 +230,5 @@ def source_start_time(source: str, last: Chunk) -> str:
         try:
             return read_start_time(Path(source))
         except Transient as error:
-            raise _IncompleteDownload(str(error)) from None
+            raise IncompleteDownload(str(error)) from None
     return (datetime.now() - timedelta(seconds=float(last.times[-1]))).isoformat(timespec="seconds")

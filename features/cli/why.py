@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING
 
 from features.cli.shared import arguments, configs, output, stores
 from features.errors import FeaturesError
-from features.store._inspection.recipe_diff import RecipeComparison, compare_with_nearest
+from features.store.inspection.recipe_diff import RecipeComparison, compare_with_nearest
 from features.store.library import Library
+from features.store.lookup.naming import config_name
 from features.store.manifest import Manifest, project_id
-from features.store.naming import config_name
-from features.utils.formatting import printable
+from features.utils.text.formatting import printable
 
 if TYPE_CHECKING:
-    from features.pipeline._state.run import Run
+    from features.pipeline.state.run import Run
 
 EXAMPLE = """
 features why plaza/test/1/flow
@@ -67,7 +67,7 @@ def _config_note(args: argparse.Namespace, library: Library, kind: str, key: str
         except (FeaturesError, ImportError) as error:  # reading a store needs neither the videos nor the pipeline
             return f"cannot check whether {file} still asks for this artifact: {error}"
         if planned.called in manifest.datasets:
-            from features.pipeline._dry_run.outdated import outdated_note
+            from features.pipeline.dry_run.outdated import outdated_note
 
             return outdated_note(planned, manifest, kind, key)
     return ""
@@ -82,8 +82,8 @@ def _config_file(args: argparse.Namespace, manifest: Manifest) -> Path | None:
 
 
 def _inspect_config(args: argparse.Namespace, file: Path) -> "Run":
-    from features.config._origin import origin_of
-    from features.pipeline._planning.inspection import inspect_run
+    from features.config.files.origin import origin_of
+    from features.pipeline.planning.inspection import inspect_run
 
     selected = argparse.Namespace(**{**vars(args), "config_file": file})
     config = configs.load_config_from_args(selected, store=[str(path) for path in stores.store_paths(args)])

@@ -6,13 +6,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from features.cluster._rule_names import computed_by
-from features.cluster._site.placement import Placement, Site
-from features.cluster._site.sample_job import PLACEMENT, sample_job
 from features.cluster.options import UNKNOWN_SUBMISSION, SubmissionOptions, configured_partitions
 from features.cluster.partitions import Partition, common_limits, list_partitions, named_partitions
+from features.cluster.rule_names import computed_by
+from features.cluster.site.placement import Placement, Site
+from features.cluster.site.sample_job import PLACEMENT, sample_job
 from features.extract.runtime.gpus import gpu_files, torch_has_cuda, visible_gpu_files
-from features.utils.system import usable_cores
+from features.utils.process.system import usable_cores
 
 # CPU inference gains little from more cores, and smaller jobs are scheduled sooner.
 JOB_CORES = 8
@@ -56,18 +56,18 @@ class Resources:
     note: str = ""
     refusal: str = ""
     # On a cluster, jobs without a GPU may go to another partition. They have their own limits, note and refusal.
-    _without_gpu: "Resources | None" = field(default=None, compare=False, repr=False)
+    without_gpu: "Resources | None" = field(default=None, compare=False, repr=False)
 
-    def _for_job(self, gpus: int) -> "Resources":
+    def for_job(self, gpus: int) -> "Resources":
         """Return the limits of a job that requests this many GPUs."""
-        return self if gpus else self._without_gpu or self
+        return self if gpus else self.without_gpu or self
 
     @property
-    def _shared(self) -> bool:
+    def shared(self) -> bool:
         """Whether all jobs share `cores` and `gpus`, as on one host. On a cluster, each job gets its own."""
         return not self.overhead and self.groups == self.cores
 
-    def _cores_to_feed(self, measured: int) -> int:
+    def cores_to_feed(self, measured: int) -> int:
         """Return the most cores that a feature's GPU job gets, given how many earlier runs have needed."""
         return max(self.feeding, min(measured, self.most))
 
@@ -76,19 +76,19 @@ def resources_of_run(device: str, settings: Any, sent: SubmissionOptions = UNKNO
     """Derive a run's resources from Snakemake's settings."""
     if _uses_cluster(settings, sent):
         return _on_cluster(device, settings, {}, list_partitions(), sent)
-    return _on_this_host(device, settings.cores or usable_cores())
+    return on_this_host(device, settings.cores or usable_cores())
 
 
 def resources_of_own_environment(device: str, settings: Any, sent: SubmissionOptions) -> Resources:
     """Derive the resources of the trainings that run with another Python, and so need no CUDA in our torch."""
     if not _uses_cluster(settings, sent):
-        return _on_this_host(device, settings.cores or usable_cores(), own_environment=True)
+        return on_this_host(device, settings.cores or usable_cores(), own_environment=True)
     placed = (each for rule, each in _placed_rules(settings, sent).items() if computed_by(rule) == "train")
     return _on_cluster(device, settings, next(placed, {}), list_partitions(), sent, own_environment=True)
 
 
 def _uses_cluster(settings: Any, sent: SubmissionOptions) -> bool:
-    """Decide whether a run submits its jobs. Other modules read the answer from `Resources._shared`."""
+    """Decide whether a run submits its jobs. Other modules read the answer from `Resources.shared`."""
     if not settings.nodes:
         return False
     if sent.executor:
@@ -98,7 +98,7 @@ def _uses_cluster(settings: Any, sent: SubmissionOptions) -> bool:
     return settings.cores is None or bool(list_partitions())
 
 
-def _on_this_host(device: str, cores: int, own_environment: bool = False) -> Resources:
+def on_this_host(device: str, cores: int, own_environment: bool = False) -> Resources:
     """Return the resources of a run without a cluster, whose GPUs share the cores."""
     # `cuda:N` is one GPU. A requested GPU counts even if it is missing, so that its job reports the error.
     if device == "cpu":
@@ -145,7 +145,7 @@ def _on_cluster(
     if names is None and device == "auto":
         chosen = replace(chosen, note=UNKNOWN_LIMITS_NOTE)
     refusal = f"{cpu.problem}; {cpu.remedy}" if cpu.problem else ""
-    return replace(chosen, _without_gpu=_within(cpu.limits, "cpu", note=cpu.note, refusal=refusal))
+    return replace(chosen, without_gpu=_within(cpu.limits, "cpu", note=cpu.note, refusal=refusal))
 
 
 def _find_site(
@@ -160,7 +160,7 @@ def _find_site(
         expected = None if names is None else common_limits(known, names)
     smallest = expected or common_limits(known, [each.name for each in known])
     job = sample_job(settings, own, smallest, FEEDING_CORES) if sent.executor == "slurm" else None
-    site = Site(known, expected, names != [], None if uses_file else job, sent._sbatch)
+    site = Site(known, expected, names != [], None if uses_file else job, sent.sbatch)
     cpu = site.place_cpu_jobs()
     if uses_file and job and expected:
         cpu = site.check_listed_partition(job, expected)
@@ -207,7 +207,7 @@ def _within(limits: Partition | None, device: str, note: str = "", refusal: str 
         max(limits.gpus, 1) if device.startswith("cuda") else 0,
         most=limits.cores // max(1, limits.gpus),
         minutes=limits.minutes,
-        memory=limits._largest_request,
+        memory=limits.largest_request,
         overhead=SNAKEMAKE_MEMORY_MB,
         note=note,
         refusal=refusal,

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from features.cluster._queue import JOB_ID, find_submitted_job, output_lines
+from features.cluster.queue import JOB_ID, find_submitted_job, output_lines
 
 FAILED_STATES = frozenset(
     {"BOOT_FAIL", "CANCELLED", "DEADLINE", "FAILED", "NODE_FAIL", "OUT_OF_MEMORY", "PREEMPTED", "TIMEOUT"}
@@ -28,7 +28,7 @@ class SlurmStatus:
     state: str
     reason: str = ""
     # Whether the job has several partitions or several QOS. The reason then applies to only one of them.
-    _has_alternatives: bool = field(default=False, repr=False, kw_only=True)
+    has_alternatives: bool = field(default=False, repr=False, kw_only=True)
 
     @property
     def word(self) -> str:
@@ -69,10 +69,10 @@ def query_statuses(jobs: Sequence[str], cluster: str = "") -> dict[str, SlurmSta
 def _read_status(state: str, details: str) -> SlurmStatus:
     """Parse `REASON|PARTITIONS|QOS`. The job's own settings would not do, because a site may set these lists."""
     reason, *lists = details.rsplit("|", 2)
-    return SlurmStatus(state, reason, _has_alternatives=any("," in names for names in lists))
+    return SlurmStatus(state, reason, has_alternatives=any("," in names for names in lists))
 
 
-def _user_has_jobs_besides(job: str) -> bool:
+def user_has_jobs_besides(job: str) -> bool:
     """Return whether the user has a pending or running job other than `job`, which is given as in SLURM_JOB_ID.
 
     False if the controller does not answer.

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from features.errors import SourceError
-from features.utils.formatting import format_count
+from features.utils.text.formatting import format_count
 
 NO_TRACK_ID = -1
 

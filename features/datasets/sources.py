@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
-from features.utils.formatting import format_size
+from features.utils.text.formatting import format_size
 
 _Content = Literal["videos", "poses", "clips", "lists", "labels"]
 

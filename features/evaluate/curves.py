@@ -6,8 +6,8 @@ from dataclasses import dataclass
 import numpy as np
 
 from features.evaluate.evaluation import System
-from features.evaluate.metrics import UNKNOWN_LABEL
-from features.store.arrays import ArraySpec
+from features.evaluate.metrics.frame_level import UNKNOWN_LABEL
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 
 LABELS, CURVES, VIDEO_OFFSETS = "labels", "curves", "video_offsets"

@@ -4,10 +4,10 @@ To add an option to the evaluation:
 
 1. Accept it in `Config` (`config/schema.py`), and run `make docs`.
 2. Add it to `EvaluationRecipe`, with `exclude_if` for its default, so that existing keys stay.
-3. Fill it in, in `resolve_evaluation` (`pipeline/_state/evaluation_scope.py`).
+3. Fill it in, in `resolve_evaluation` (`pipeline/state/evaluation/scope.py`).
 4. Pass it to both calls of `evaluate` in `pipeline/steps/evaluate.py`, and use it in `evaluation._measure`.
-5. Add it to `RESULT_KEYS` (`store/naming.py`), so that an override is listed as a run of its own.
-6. If it needs a caveat, declare that in `FAIR` or `UNFAIR` (`_caveats.py`).
+5. Add it to `RESULT_KEYS` (`store/lookup/naming.py`), so that an override is listed as a run of its own.
+6. If it needs a caveat, declare that in `FAIR` or `UNFAIR` (`caveats.py`).
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -15,9 +15,9 @@ from typing import ClassVar
 
 from pydantic import Field
 
-from features.evaluate._pixel_baseline import PIXELS, has_motion_baseline
-from features.evaluate.baselines import BASELINES, available_baselines, smoothed_name
-from features.evaluate.oracles import ORACLES
+from features.evaluate.baselines.catalogue import BASELINES, available_baselines, smoothed_name
+from features.evaluate.baselines.oracles import ORACLES
+from features.evaluate.baselines.pixels import PIXELS, has_motion_baseline
 from features.evaluate.protocols import find_protocols
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.tracks.recipe import TracksRecipe

@@ -5,8 +5,8 @@ from collections.abc import Mapping
 import numpy as np
 
 from features.errors import DatasetError
-from features.evaluate.metrics import UNKNOWN_LABEL
-from features.utils.formatting import format_count
+from features.evaluate.metrics.frame_level import UNKNOWN_LABEL
+from features.utils.text.formatting import format_count
 
 
 def check_labels(video: str, labels: np.ndarray) -> np.ndarray:

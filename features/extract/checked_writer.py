@@ -6,9 +6,9 @@ from typing import Any
 import numpy as np
 
 from features.errors import Transient
-from features.store.arrays import Array, ArraySpec
+from features.store.arrays.invariants import FRAME_SIDE, Invariant, find_violation
+from features.store.arrays.specs import Array, ArraySpec
 from features.store.artifact import ArtifactWriter
-from features.store.invariants import FRAME_SIDE, Invariant, find_violation
 
 
 class CheckedWriter(ArtifactWriter):

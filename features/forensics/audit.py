@@ -6,11 +6,12 @@ from typing import Any
 
 import numpy as np
 
-from features.datasets._seconds import seconds_hint
+from features.datasets.seconds import seconds_hint
 from features.errors import DatasetError
-from features.evaluate.alarm_metrics import AlarmEvaluator, AlarmMetrics
-from features.evaluate.baselines import available_baselines
-from features.evaluate.metrics import (
+from features.evaluate.baselines.catalogue import available_baselines
+from features.evaluate.baselines.oracles import ORACLES
+from features.evaluate.metrics.alarm_level import AlarmEvaluator, AlarmMetrics
+from features.evaluate.metrics.frame_level import (
     UNKNOWN_LABEL,
     LabelledFrames,
     MetricValue,
@@ -20,12 +21,11 @@ from features.evaluate.metrics import (
     pool_frames,
     video_metrics,
 )
-from features.evaluate.oracles import ORACLES
 from features.evaluate.validation import check_labels
 from features.forensics import audit_checks
 from features.forensics.audit_checks import AuditCheck
 from features.forensics.score_layout import ScoreLayout, infer_layout
-from features.utils.formatting import format_count, format_duration, format_percent
+from features.utils.text.formatting import format_count, format_duration, format_percent
 
 ASSUMED_FPS = 25.0
 FALSE_ALARM_FRAMES = 1000  # false alarms are reported per this many frames if the frame rate is unknown

@@ -13,9 +13,9 @@ from features.datasets.precomputed.matching import PrecomputedFiles, multi_video
 from features.errors import ConfigError, SourceError
 from features.forensics.compare.clips import ClipSet
 from features.registry import find, names
-from features.utils.safe_read import reading
-from features.utils.text_files import read_json
-from features.video._image_folders.frame_names import natural_sort_key
+from features.utils.readers.safe_read import reading
+from features.utils.readers.text_files import read_json
+from features.video.image_folders.frame_names import natural_sort_key
 from features.video.index import VideoIndex
 from features.video.reading import make_index
 

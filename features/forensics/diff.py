@@ -21,8 +21,8 @@ from features.forensics.compare.finding import DiffResult, Finding
 from features.forensics.compare.flow import compare_flow
 from features.forensics.compare.poses import compare_poses
 from features.forensics.compare.tables import compare_boxes
+from features.store.arrays.lazy import max_abs_difference
 from features.store.artifact import Artifact
-from features.store.lazy import max_abs_difference
 from features.store.library import Library
 
 

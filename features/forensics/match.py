@@ -10,7 +10,7 @@ import numpy as np
 from features.datasets.base import Video
 from features.errors import ConfigError, SourceError, WeightsError
 from features.extract.clips.backend import ClipBackend, ClipBackendRecipe
-from features.extract.clips.network import Embed, NetworkBackend, NetworkRecipe
+from features.extract.clips.networks.base import Embed, NetworkBackend, NetworkRecipe
 from features.extract.clips.segments import SEGMENT_RULES, l2_normalise, segment_means
 from features.extract.clips.table import ClipRows, concatenate_rows
 from features.extract.feature import Machine, VideoInput

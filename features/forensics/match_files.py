@@ -13,7 +13,7 @@ from features.forensics.compare.crops import CROP_ORDERS, CropOrder, detect_crop
 from features.forensics.compare.finding import Finding, format_number
 from features.forensics.compare.timing import SEGMENT_COUNTS
 from features.forensics.compare.vectors import has_unit_norm, unit_norm_blocks
-from features.utils.formatting import format_count
+from features.utils.text.formatting import format_count
 from features.video.windows import TailPolicy, clip_count
 
 # Networks by feature dimension.
@@ -104,7 +104,7 @@ def describe_features(sets: Sequence[ClipSet]) -> FeatureDescription:
     clips = {each.name: (each.frames, each.features.shape[0]) for each in sets if each.frames is not None}
     if segments or not clips:
         return FeatureDescription(tuple(findings), {}, segments)
-    return FeatureDescription((*findings, _clip_rule_finding(clips)), clip_remarks(clips), segments)
+    return FeatureDescription((*findings, _clip_rule_finding(clips)), clip_count_warnings(clips), segments)
 
 
 def are_segments(sets: Sequence[ClipSet]) -> bool:
@@ -137,7 +137,7 @@ def best_rules(clips: Mapping[str, tuple[int, int]]) -> dict[ClipCountRule, list
     return {rule: names for rule, names in fitting.items() if most and len(names) == most}
 
 
-def clip_remarks(clips: Mapping[str, tuple[int, int]]) -> dict[str, str]:
+def clip_count_warnings(clips: Mapping[str, tuple[int, int]]) -> dict[str, str]:
     """Return a remark for each video whose clip count does not fit the best rule."""
     for rule, fitting in best_rules(clips).items():
         return {name: _explain_count_mismatch(rule, *clips[name]) for name in clips if name not in fitting}

@@ -10,8 +10,8 @@ from tempfile import TemporaryDirectory
 
 import numpy as np
 
-from features.extract.clips._preprocessing.clip_indices import split_into_clips
-from features.extract.clips.network import NetworkRecipe
+from features.extract.clips.networks.base import NetworkRecipe
+from features.extract.clips.preprocessing.clip_indices import split_into_clips
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.feature import Extractor, Machine, VideoInput
 from features.extract.flow.recipe import FlowRecipe

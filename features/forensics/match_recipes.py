@@ -9,10 +9,10 @@ from typing import Any
 
 from features.errors import ConfigError, WeightsError
 from features.extract.clips.image_text import EMBEDDING_DIMS, ClipModelName, ImageTextRecipe
-from features.extract.clips.network import WEIGHTS_FIELDS
+from features.extract.clips.networks.base import WEIGHTS_FIELDS
+from features.extract.clips.preprocessing.view import CROP_COUNTS
 from features.extract.clips.presets import PRESETS
 from features.extract.clips.recipe import ClipsRecipe, merge_parameters
-from features.extract.clips.view import CROP_COUNTS
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.pretrained.weights import RANDOM_WEIGHTS, find_weights, load_state_dict
@@ -20,8 +20,8 @@ from features.forensics.compare.vectors import ChannelHalf, channel_halves
 from features.forensics.match_files import ClipCountRule
 from features.recipe import Context
 from features.registry import find
-from features.utils._hashing import file_version
-from features.utils.formatting import format_count
+from features.utils.files.hashing import file_version
+from features.utils.text.formatting import format_count
 
 # Variations for image encoders (CLIP): the sampling rate, the frame within a clip, and the crop. The row count is
 # checked before any network runs, because it determines the clip length.
@@ -68,7 +68,7 @@ CROP_CHANGES: Mapping[str, Mapping[str, Any]] = {
 }
 GELU_CHANGE = "exact GELU"
 JPEG_CHANGE = "JPEG files in between"
-_SHAPE_DIFFERS = "not possible"  # starts the reason for a preset that the shape of the files rules out
+SHAPE_DIFFERS = "not possible"  # starts the reason for a preset that the shape of the files rules out
 # OpenAI's CLIP models by the (width, patch size) of their first layer.
 _LAYERS: Mapping[tuple[int, int], ClipModelName] = {
     (768, 16): "ViT-B-16-quickgelu",
@@ -230,7 +230,7 @@ def filter_by_row_count(
         excluded = [attempt for attempt in image_encoders if not rule_fits(attempt.rule, rows)]
         reasons = {
             attempt.name: (
-                f"{_SHAPE_DIFFERS}, {attempt.rule.count(frames)} rows for {frames} frames, but {video} has {row_count}"
+                f"{SHAPE_DIFFERS}, {attempt.rule.count(frames)} rows for {frames} frames, but {video} has {row_count}"
             )
             for attempt in excluded
         }
@@ -321,8 +321,8 @@ def _shape_mismatch(name: str, stream: str, shape: tuple[int, ...]) -> str | Non
     source = ClipsRecipe.resolve(choice, Context("match", (), {"frames": FramesRecipe.resolve("native")})).source
     crops, channels = source.crops, source.channels
     if channels != shape[2]:
-        return f"{_SHAPE_DIFFERS}, {channels}-d"
-    return None if shape[1] in (1, crops) else f"{_SHAPE_DIFFERS}, {format_count(crops or 0, 'crop')}"
+        return f"{SHAPE_DIFFERS}, {channels}-d"
+    return None if shape[1] in (1, crops) else f"{SHAPE_DIFFERS}, {format_count(crops or 0, 'crop')}"
 
 
 def _attempt(name: str, stream: str, halved: bool, path: Path, shape: tuple[int, ...], weights: int) -> CandidateRecipe:

@@ -8,14 +8,14 @@ from typing import Any
 
 from features.errors import NotStored
 from features.recipe import recipe_digest
-from features.store._formats.ranges import is_remote
-from features.store._inspection.provenance import input_digests
-from features.store._inspection.verify import find_mismatches
-from features.store._sharing.remote import RemoteStore
 from features.store.artifact import Artifact
 from features.store.digest import artifact_key
-from features.store.layout import _is_store, kind_of
+from features.store.formats.ranges import is_remote
+from features.store.inspection.provenance import input_digests
+from features.store.inspection.verify import find_mismatches
+from features.store.layout import is_store_folder, kind_of
 from features.store.library import Library
+from features.store.sharing.remote import RemoteStore
 from features.store.store import Store
 
 # Artifacts checked per feature, and the fraction of their rows (at least one block of each array).
@@ -44,7 +44,7 @@ class PublishedRecipe:
 
 def is_store(place: Path | str) -> bool:
     """Return whether a path is a store. Any URL is assumed to be one."""
-    return is_remote(place) or _is_store(Path(place))
+    return is_remote(place) or is_store_folder(Path(place))
 
 
 def published_recipes(library: Library) -> Iterator[PublishedRecipe]:

@@ -10,8 +10,8 @@ from features.datasets.annotations.clip_labels import CLIP_FRAMES, DISTINCT_TAIL
 from features.datasets.annotations.frame_tables import ByVideo
 from features.datasets.benchmarks.ucf_crime import DEEPMIL_WHOLE
 from features.errors import DatasetError
-from features.forensics._option_names import FLAGS, OptionNames
-from features.utils.formatting import format_count
+from features.forensics.option_names import FLAGS, OptionNames
+from features.utils.text.formatting import format_count
 from features.video.windows import TailPolicy, clip_count
 
 
@@ -173,7 +173,7 @@ def _reject_equal_shortfall(scores: Mapping[str, np.ndarray], frames: Mapping[st
 
     # The same count could also be per-clip scores, but only if they are constant within each clip.
     fit = _best_fit(scores, frames)
-    are_clip_scores = not fit.mismatches and (fit.layout.each == 1 or _constant_within_clips(scores))
+    are_clip_scores = not fit.mismatches and (fit.layout.each == 1 or constant_within_clips(scores))
     if not are_clip_scores:
         raise DatasetError(
             f"each video has {format_count(shortfall, 'score')} fewer than frames; "
@@ -193,7 +193,7 @@ def _pad_to_frames(video: str, scores: np.ndarray, frames: int, first: int, opti
     return np.concatenate([np.full(first, np.nan), scores, np.full(after, np.nan)])
 
 
-def _constant_within_clips(scores: Mapping[str, np.ndarray]) -> bool:
+def constant_within_clips(scores: Mapping[str, np.ndarray]) -> bool:
     """Return whether the scores are constant within every 16-frame clip."""
     return all(np.array_equal(row, np.repeat(row[::CLIP_FRAMES], CLIP_FRAMES)[: len(row)]) for row in scores.values())
 

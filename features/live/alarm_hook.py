@@ -11,7 +11,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import NamedTuple
 
-from features.utils.formatting import format_count
+from features.utils.text.formatting import format_count
 
 TIMEOUT_SECONDS = 60.0  # per invocation
 MAX_QUEUED_CALLS = 10  # maximum number of queued alarms

@@ -9,7 +9,7 @@ from typing import Any, TextIO
 
 import numpy as np
 
-from features.evaluate.alarms import AlarmDetector
+from features.evaluate.events.alarms import AlarmDetector
 from features.live.alarm_archive import AlarmFolder
 from features.live.alarm_hook import AlarmCommand, HookCall
 from features.live.chunks import Chunk
@@ -18,8 +18,8 @@ from features.live.recorder import ClipRecorder
 from features.live.scorer import ChunkScores
 from features.models.events import AnomalyEvent
 from features.models.unusual.marks import Mark, merge_marks
-from features.utils.formatting import format_count, format_duration, printable
-from features.video.stream import ConnectionEvent
+from features.utils.text.formatting import format_count, format_duration, printable
+from features.video.live.stream import ConnectionEvent
 
 STATUS_INTERVAL_SECONDS = 30.0
 
@@ -42,9 +42,9 @@ class AlarmLog:
         command: AlarmCommand,
         learned: str,
         caveat: Callable[[], str] = str,
-        _stdout: TextIO | None = None,
+        stdout: TextIO | None = None,
     ) -> None:
-        self._stdout = _stdout
+        self._stdout = stdout
         self._was_paused = False
         self._caveat = caveat  # returns the end of the last line
         self._recent, self._folder, self._command = recent, folder, command
@@ -60,7 +60,7 @@ class AlarmLog:
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         """Finish the log, also if the user interrupts the run. After an error, report nothing more."""
         if kind is None or not issubclass(kind, Exception):
-            self._flush_alarms()
+            self.flush_alarms()
             end = "the source has ended" if kind is None else "stopped"
             print_status(f"{end}: {self.speed()}, {format_count(self._count, 'alarm')}{self._caveat()}")
 
@@ -79,13 +79,13 @@ class AlarmLog:
 
     def pause(self, found: ConnectionEvent) -> None:
         """End the alarm in progress when the source is interrupted, since later frames do not continue it."""
-        self._flush_alarms()
+        self.flush_alarms()
         self._was_paused = True
         self._recorder.clear()
         self._normal = []
         self._start += found.seconds or 0.0  # exclude downtime from the throughput
 
-    def _flush_alarms(self, video_ended: bool = False) -> None:
+    def flush_alarms(self, video_ended: bool = False) -> None:
         self._handle_events(self._alarms.add(np.empty(0), last=True), video_ended)
 
     def speed(self) -> str:

@@ -7,10 +7,10 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
-from features.video._live.frames import longest_step
-from features.video._live.state import SourceState
+from features.video.live.frames import longest_step
+from features.video.live.state import SourceState
+from features.video.live.stream import ConnectionEvent, Drop, LiveFrame, reconnecting_frames
 from features.video.sampling import Sampling
-from features.video.stream import ConnectionEvent, LiveFrame, _Drop, reconnecting_frames
 
 MAX_QUEUED_CHUNKS = 2  # maximum number of chunks queued for the model
 _MAX_CHUNK_BYTES = 256_000_000  # two seconds of 4K would take 1.3 GB
@@ -43,7 +43,7 @@ class Chunk:
         """The number of frames, without the two of context."""
         return len(self.times) - 2
 
-    def _part(self, start: int, stop: int) -> "Chunk":
+    def part(self, start: int, stop: int) -> "Chunk":
         """Return a range of the n frames, with its own context frames."""
         return replace(
             self,
@@ -62,7 +62,7 @@ def read_chunks(
     live: bool,
     paced: bool,
     causes: bool = False,
-    _state: SourceState | None = None,
+    state: SourceState | None = None,
 ) -> Iterator[Chunk | ConnectionEvent]:
     """Yield chunks of the given duration and the interruptions of a source, read in a background thread.
 
@@ -70,7 +70,7 @@ def read_chunks(
     dropped, which is an interruption and counts in the next chunk's `lost`. Otherwise reading blocks, as it does for a
     video file at a URL unless it is `paced`. For `causes`, see `reconnecting_frames`.
     """
-    state = _state or SourceState()
+    state = state or SourceState()
     state.may_drop = live
     waiting: queue.Queue[Chunk | ConnectionEvent | BaseException | None] = queue.Queue(MAX_QUEUED_CHUNKS)
     frames = reconnecting_frames(source, sampling, paced, causes, None, state)
@@ -118,7 +118,7 @@ def split_into_chunks(
             if len(buffer) > 2:
                 yield make_chunk()
             number, buffer = number + len(buffer), []
-        if isinstance(shot, _Drop):
+        if isinstance(shot, Drop):
             lost += shot.seconds or 0.0
         if isinstance(shot, ConnectionEvent):
             yield shot

@@ -5,7 +5,7 @@ from datetime import datetime
 
 import numpy as np
 
-from features.evaluate.events import describe_event
+from features.evaluate.events.ranking import describe_event
 from features.live.chunks import Chunk
 from features.live.scorer import ChunkScores
 from features.models.events import AnomalyEvent

@@ -6,7 +6,7 @@ from typing import TextIO
 
 from features.live.alarm_hook import AlarmCommand, HookCall
 from features.live.alarm_log import print_status
-from features.utils.formatting import format_duration, printable
+from features.utils.text.formatting import format_duration, printable
 
 STATUS_WORDS = {
     "ok": "the camera's view is back; alarms are on",
@@ -31,8 +31,8 @@ class StatusLog:
     A status line shares no field with an alarm's line that identifies or scores the alarm.
     """
 
-    def __init__(self, command: AlarmCommand, alarms_only: bool = False, _stdout: TextIO | None = None) -> None:
-        self._stdout = _stdout
+    def __init__(self, command: AlarmCommand, alarms_only: bool = False, stdout: TextIO | None = None) -> None:
+        self._stdout = stdout
         self._command, self._alarms_only = command, alarms_only
         self._state, self._cause, self._since = "ok", "", 0.0
         self._durations: dict[str, float] = {}  # seconds in each state, up to `_since`
@@ -59,7 +59,7 @@ class StatusLog:
         parts = ", ".join(f"{state}: {format_duration(time)}" for state, time in off.items())
         return f"; alarms were OFF for {format_duration(sum(off.values()))} ({parts})" if off else ""
 
-    def _add_gap(self, start: float, stop: float) -> None:
+    def add_gap(self, start: float, stop: float) -> None:
         """Report missing video, unless alarms were off anyway."""
         if self._state == "ok" and stop > self._since:
             self.update("gap", start)

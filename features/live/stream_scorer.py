@@ -8,11 +8,11 @@ from typing import Protocol
 import numpy as np
 
 from features.evaluate.scores import SpeedMeasures
-from features.live._stalls import BlockCorrector
-from features.live._window.context import stream_context
-from features.live._window.scoring import SlidingWindow, TooShort
 from features.live.chunks import Chunk
 from features.live.scorer import ChunkScores, LiveScorer
+from features.live.stalls import BlockCorrector
+from features.live.window.context import stream_context
+from features.live.window.scoring import SlidingWindow, TooShort
 from features.models.unusual.blocks import Block, read_blocks
 from features.models.unusual.cue import Detections
 from features.models.unusual.feedback import mark_from_evidence
@@ -21,8 +21,8 @@ from features.models.unusual.score_scale import can_alarm
 from features.models.unusual.scorer import Detector, FrameScores, TimelineScorer
 from features.models.unusual.statistics import describe_sensitivity, reason_phrases
 from features.models.unusual.video_scores import object_arrays, speed_ratios
-from features.video.ignore_regions import fill_ignored
 from features.video.rate import snap_rate
+from features.video.regions.ignored import fill_ignored
 
 
 @dataclass(frozen=True)
@@ -73,7 +73,7 @@ class _WindowStream:
         self._scorer = scorer
         self._threshold = threshold
         self._ignored = ignored
-        self._context = stream_context(scorer.model.recipe, scorer._features)
+        self._context = stream_context(scorer.model.recipe, scorer.recipes)
         self.sensitivity: Sequence[str] = self._context.caveats
         self._window: SlidingWindow | None = None
         self._waiting: deque[Chunk] = deque()
@@ -109,9 +109,9 @@ class _WindowStream:
             chunk = self._waiting.popleft()
             count = min(chunk._count, len(scores.frames) - done)
             if count < chunk._count:
-                self._waiting.appendleft(chunk._part(count, chunk._count))
+                self._waiting.appendleft(chunk.part(count, chunk._count))
             yield ViewStatus("ok", float(chunk.times[0]))
-            yield chunk._part(0, count), scores._part(done, done + count)
+            yield chunk.part(0, count), scores.part(done, done + count)
             done += count
 
 

@@ -16,11 +16,11 @@ from features.live.history import StreamHistory
 from features.live.scorer import ChunkScores
 from features.live.status_log import StatusLog
 from features.live.stream_scorer import Result, StreamScorer, ViewStatus
-from features.utils.formatting import format_duration
-from features.utils.urls import redact
-from features.video._live.state import SourceState
-from features.video._raw_streams.advice import describe_assumed_rate
-from features.video.stream import ConnectionEvent, _Drop
+from features.utils.text.formatting import format_duration
+from features.utils.text.urls import redact
+from features.video.live.state import SourceState
+from features.video.live.stream import ConnectionEvent, Drop
+from features.video.raw_streams.advice import describe_assumed_rate
 
 _ROUNDING_SECONDS = 0.001  # by which the time of a frame may differ from its timestamp
 
@@ -36,15 +36,15 @@ class Watcher:
         command: AlarmCommand,
         learned: str,
         alarms_only: bool = False,
-        _source: SourceState | None = None,
-        _stdout: TextIO | None = None,
+        source_state: SourceState | None = None,
+        stdout: TextIO | None = None,
     ) -> None:
-        self._source = _source or SourceState()
+        self._source = source_state or SourceState()
         self._offline = False
         self._scorer, self._seconds = scorer, 0.0  # the time of the latest frame
         self._scoring = False  # an interrupt in the middle of a chunk leaves the scorer in an unusable state
-        self._status = StatusLog(command, alarms_only, _stdout)
-        self._alarms = AlarmLog(recent, folder, command, learned, lambda: self._status.summary(self._seconds), _stdout)
+        self._status = StatusLog(command, alarms_only, stdout)
+        self._alarms = AlarmLog(recent, folder, command, learned, lambda: self._status.summary(self._seconds), stdout)
 
     def __enter__(self) -> "Watcher":
         if source := self._source.untimed:
@@ -70,7 +70,7 @@ class Watcher:
     def interrupt(self, event: ConnectionEvent) -> None:
         """Handle a disconnection, a failed attempt to reconnect, a reconnection, or dropped video."""
         self._finish()
-        if isinstance(event, _Drop):
+        if isinstance(event, Drop):
             self._alarms.pause(ConnectionEvent())
             self._status.update("dropped", self._seconds)
             self._seconds += event.seconds or 0.0
@@ -87,7 +87,7 @@ class Watcher:
         self._report(self._scorer.finish())
         while self._source.gaps and self._source.gaps[0].stop <= self._seconds:
             self._report_gap()
-        self._alarms._flush_alarms(video_ended=True)
+        self._alarms.flush_alarms(video_ended=True)
 
     def _report(self, results: Iterable[Result]) -> None:
         self._scoring = True
@@ -105,15 +105,15 @@ class Watcher:
             after = int(np.searchsorted(chunk.times[1:-1], gap.stop))
             before = min(after, int(np.searchsorted(chunk.times, gap.start - _ROUNDING_SECONDS)))
             if before:
-                self._alarms.add(chunk._part(0, before), scores._part(0, before))
+                self._alarms.add(chunk.part(0, before), scores.part(0, before))
             if after == chunk._count:
                 return
             self._report_gap()
-            scores = scores._part(after, chunk._count)
-            chunk = chunk._part(after, chunk._count)
+            scores = scores.part(after, chunk._count)
+            chunk = chunk.part(after, chunk._count)
         self._alarms.add(chunk, scores)
 
     def _report_gap(self) -> None:
         gap = self._source.gaps.popleft()
         self._alarms.pause(ConnectionEvent())
-        self._status._add_gap(gap.start, gap.stop)
+        self._status.add_gap(gap.start, gap.stop)

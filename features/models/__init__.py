@@ -4,9 +4,9 @@ Start with `base`: a recipe declares a model's inputs, and a `Model` trains and 
 
 - Without labels: `unusual` (the default detector), `attributes` (AI-VAD), `lbrspr`, `stgnf`; zero-shot, `sentences`.
 - With a label per video: `arnet`, `rtfm`. With frame labels or masks: `lad`, `gru`, `cells`.
-- `_imported` stores the scores of another program.
-- Around other models: `folds` cross-validates one, `_fusion` sums the scores of several, and `_user_model` runs the
+- `imported` stores the scores of another program.
+- Around other models: `folds` cross-validates one, `fusion` sums the scores of several, and `user_model` runs the
   user's own class.
-- Training: `training` is the resumable loop, with `networks`, `bags`, `_batches`, `_progress` and `_history`.
+- Training: `training` is the resumable loop, with `networks`, `bags`, `batches`, `progress` and `history`.
 - Scoring: `scores` writes the artifact, with `clip_scoring`, `cell_regions`, `smoothing`, and `events` for alarms.
 """

@@ -14,9 +14,9 @@ from features.errors import DatasetError
 from features.extract.clips.table import read_clips
 from features.models.base import BagModelRecipe, Features, ProgressCallback
 from features.recipe import Recipe
+from features.store.arrays.lazy import LazyArray
 from features.store.artifact import ArtifactWriter
 from features.store.digest import digest
-from features.store.lazy import LazyArray
 
 READ_BATCH_CLIPS = 1024
 PreprocessFn = Callable[[LazyArray], np.ndarray]

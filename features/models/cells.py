@@ -14,14 +14,14 @@ from scipy.ndimage import uniform_filter
 
 from features.errors import DatasetError
 from features.extract.cells.recipe import COLUMNS
-from features.models._classical import ClassicalModelRecipe
-from features.models.base import Features, Model, ProgressCallback, Supervision, _ScoreContext
+from features.models.base import Features, Model, ProgressCallback, ScoreContext, Supervision
 from features.models.cell_regions import find_regions, label_cells
+from features.models.classical import ClassicalModelRecipe
 from features.models.scores import CELL_SCORES, ScoresWriter
 from features.recipe import Context
-from features.store.arrays import ArraySpec
+from features.store.arrays.lazy import LazyArray
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
-from features.store.lazy import LazyArray
 
 FOREGROUND = COLUMNS.index("foreground")
 # Number of frames processed at a time.
@@ -60,9 +60,9 @@ class CellsModelRecipe(ClassicalModelRecipe):
     by_place: bool = Field(True, exclude_if=lambda by_place: by_place)
 
     @property
-    def _context(self) -> _ScoreContext:
+    def _context(self) -> ScoreContext:
         """The frames of the largest neighbourhood."""
-        return _ScoreContext(_MARGIN_FRAMES, _MARGIN_FRAMES)
+        return ScoreContext(_MARGIN_FRAMES, _MARGIN_FRAMES)
 
     @property
     def _uses_video_order(self) -> bool:
@@ -183,8 +183,8 @@ def predict_cells(
     splits = feature.astype(np.int64), limit, left.astype(np.int64), right.astype(np.int64)
     for first, foreground, samples in iter_chunks(cells, by_place):
         logits = np.full(len(samples), start)
-        for root in roots:
-            logits += value[_leaves(samples, int(root), leaf.astype(bool), *splits)]
+        for manifest in roots:
+            logits += value[_leaves(samples, int(manifest), leaf.astype(bool), *splits)]
         with np.errstate(over="ignore"):  # the probability is then 0
             scores[first : first + len(foreground)][foreground] = 1 / (1 + np.exp(-logits))
     return scores

@@ -14,20 +14,20 @@ from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import Field, SerializeAsAny
 
-from features._user_code.references import is_reference
 from features.errors import ConfigError, DatasetError
 from features.extract.feature import Machine
 from features.extract.parameters import validate_options
-from features.extract.runtime._own_code import plugins_on
-from features.models._isolation.parent import NotPortable, Work, run_isolated
-from features.models._progress import training_part
-from features.models.base import Features, Model, ModelRecipe, ProgressCallback, Supervision, Workload, _ScoreContext
+from features.extract.runtime.own_code import plugins_on
+from features.models.base import Features, Model, ModelRecipe, ProgressCallback, ScoreContext, Supervision, Workload
+from features.models.isolation.parent import NotPortable, Work, run_isolated
+from features.models.progress import training_part
 from features.models.scores import ConcatScoresWriter
 from features.models.smoothing import Smoothing
-from features.store.arrays import Array, ArraySpec
+from features.store.arrays.lazy import LazyArray
+from features.store.arrays.specs import Array, ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
-from features.store.lazy import LazyArray
-from features.utils.formatting import format_count
+from features.user_code.references import is_reference
+from features.utils.text.formatting import format_count
 
 _LOGGER = logging.getLogger(__name__)
 SAME_VIDEOS = "same-videos"
@@ -147,7 +147,7 @@ class FoldsRecipe(ModelRecipe):
         return self.model.window
 
     @property
-    def _context(self) -> _ScoreContext:
+    def _context(self) -> ScoreContext:
         return self.model._context
 
     @property

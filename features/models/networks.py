@@ -8,11 +8,11 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-from features.extract.runtime._precision import warn_of_emulated_bfloat16
+from features.extract.runtime.precision import warn_of_emulated_bfloat16
 from features.models.bags import Bags
 from features.models.base import ClipModelRecipe, ProgressCallback
 from features.models.training import CheckpointPaths, NetworkT, StepLossFn, TrainingSchedule, read_state, train_steps
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 
 Precision = Literal["float32", "tf32", "bfloat16"]
@@ -63,7 +63,7 @@ def train_on_bags(
         write_parameters(out, parameters, prefix=f"{path.stem}.")
 
     out.note(**bags.facts(), steps=steps, seed=recipe.seed, losses=trained.losses)
-    out.note(history=trained._history(steps, terms))
+    out.note(history=trained.history(steps, terms))
 
 
 def write_parameters(out: ArtifactWriter, parameters: Mapping[str, Tensor], prefix: str = "") -> None:

@@ -22,7 +22,7 @@ from features.extract.clips.image_text import (
     openai_weights_name,
 )
 from features.extract.clips.imported import KNOWN_RELEASES, ClipImportRecipe
-from features.extract.clips.network import NetworkRecipe
+from features.extract.clips.networks.base import NetworkRecipe
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.clips.segments import l2_normalise
 from features.extract.clips.table import Clips, read_clips
@@ -34,14 +34,14 @@ from features.models.base import (
     Model,
     ModelRecipe,
     ProgressCallback,
+    ScoreContext,
     Workload,
-    _ScoreContext,
     entry_parameters,
 )
 from features.models.clip_scoring import clip_to_frame_scores, score_clip_videos
 from features.models.smoothing import Smoothing
 from features.recipe import Context, Weights
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 from features.validation import require_known
 
@@ -159,9 +159,9 @@ class SentencesRecipe(ModelRecipe):
         return Smoothing(f"{self.smooth}-clip mean", self._smooth_frames) if self.smooth > 1 else None
 
     @property
-    def _context(self) -> _ScoreContext:
+    def _context(self) -> ScoreContext:
         """The clips of the moving average."""
-        return _ScoreContext(self.smooth // 2, self.smooth // 2)
+        return ScoreContext(self.smooth // 2, self.smooth // 2)
 
     def _smooth_frames(self, scores: np.ndarray, video: Features) -> np.ndarray:
         """Average frame scores (frames,) within each clip, then smooth them as the model smooths its clip scores."""

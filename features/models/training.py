@@ -21,10 +21,10 @@ from torch.utils import deterministic
 
 from features.errors import ConfigError, FeaturesError
 from features.extract.runtime.devices import deterministic_float32
-from features.models._history import loss_history
-from features.models._progress import report_fraction, report_values
 from features.models.base import ProgressCallback
-from features.utils.atomic import atomic_write
+from features.models.history import loss_history
+from features.models.progress import report_fraction, report_values
+from features.utils.files.atomic import atomic_write
 
 REPORT_STEPS = 100
 SAVE_SECONDS = 60.0
@@ -102,7 +102,7 @@ class TrainingResult:
     snapshots: tuple[Path, ...]
     losses: list[list[float]]
 
-    def _history(self, steps: int, terms: Sequence[str]) -> list[dict[str, Any]]:
+    def history(self, steps: int, terms: Sequence[str]) -> list[dict[str, Any]]:
         """Return the losses of a training of so many steps as a history. `terms` name those after the total."""
         counts = [*range(REPORT_STEPS, steps, REPORT_STEPS), steps]
         return loss_history("step", counts, self.losses, ("loss", *terms))

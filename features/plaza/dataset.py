@@ -15,9 +15,9 @@ from features.errors import ConfigError, DatasetError
 from features.plaza.actors import FPS, PlazaClip
 from features.plaza.camera import Camera, drone_camera
 from features.plaza.truth import Truth
-from features.plaza.writer import _mask_cache, _write_in_parallel, write_clip
-from features.utils.atomic import atomic_folder, fsync_file
-from features.utils.safe_read import reading
+from features.plaza.writer import mask_cache, write_clip, write_in_parallel
+from features.utils.files.atomic import atomic_folder, fsync_file
+from features.utils.readers.safe_read import reading
 
 # Increment when the same options would render different frames.
 VERSION = 1
@@ -160,7 +160,7 @@ class Plaza(Dataset):
                     (folder / name).mkdir(parents=True)
                 clips = [truth.clip for truth in self._truths.values()]
                 if self._processes > 1:
-                    clips = _write_in_parallel(clips, folder, self._processes)
+                    clips = write_in_parallel(clips, folder, self._processes)
                 for clip in clips:
                     write_clip(clip, folder)
                 for path in (*folder.rglob("*"), folder):
@@ -203,7 +203,7 @@ class Plaza(Dataset):
     def masks(self, video_id: str) -> Iterator[np.ndarray]:
         """Yield a bool (height, width) mask of the anomalous person for each frame."""
         truth = self.truth(video_id)
-        cache = _mask_cache(truth.clip, self.folder)
+        cache = mask_cache(truth.clip, self.folder)
         if cache.exists():  # folders of earlier releases lack it
             return _read_masks(cache, truth.frames, *self.options.size)
         return (truth.mask(frame) for frame in range(truth.frames))

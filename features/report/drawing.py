@@ -7,9 +7,9 @@ import numpy as np
 
 from features.datasets.keypoints import BONES
 from features.datasets.people import NO_TRACK_ID, People
-from features.report._media.text import Pen, draw_label
 from features.report.colours import GREY, HEAT_COLOURS, ID_COLOURS, Colour, score_colour
-from features.utils.formatting import format_score
+from features.report.media.text import Pen, draw_label
+from features.utils.text.formatting import format_score
 
 # Keypoints below this confidence are not drawn. Common pose estimators output confidences from 0 to about 1.
 MIN_KEYPOINT_CONFIDENCE = 0.3

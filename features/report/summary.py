@@ -2,16 +2,16 @@
 
 from collections.abc import Mapping, Sequence
 
-from features.evaluate.events import DescribedEvent
+from features.evaluate.events.ranking import DescribedEvent
 from features.evaluate.scores import AlarmThreshold
-from features.report import alarm_status
-from features.report._results.failures import failure_lines, model_lines
-from features.report._sections.cards import highlighted_events
-from features.report.alarm_status import _describe_uncalibrated
 from features.report.data import ReportData, VideoFailure, WorkStats
-from features.report.event_table import EventTable, Span, event_span
-from features.utils._text import align_columns
-from features.utils.formatting import format_duration, format_size, format_timestamp, printable
+from features.report.events import alarm_status
+from features.report.events.alarm_status import describe_uncalibrated
+from features.report.events.table import EventTable, Span, event_span
+from features.report.results.failures import failure_lines, model_lines
+from features.report.sections.cards import highlighted_events
+from features.utils.text.formatting import format_duration, format_size, format_timestamp, printable
+from features.utils.text.layout import align_columns
 
 COLUMNS = ("feature", "videos", "computed", "reused", "failed", "time", "bytes")
 MAX_LISTED_OUTAGES = 5
@@ -107,7 +107,7 @@ def describe_status(data: ReportData, table: EventTable) -> list[str]:
     if table.status != "off":
         lines.append(f"Alarm threshold: {data.thresholds[table.model].rule}.")
     headlines = (alarm_status.describe_alarms(table), alarm_status.describe_outages(table))
-    return [*filter(None, (*headlines, _describe_uncalibrated(table))), *lines]
+    return [*filter(None, (*headlines, describe_uncalibrated(table))), *lines]
 
 
 def _event_fields(event: DescribedEvent, model: str, threshold: AlarmThreshold | None) -> tuple[str, str]:

@@ -8,7 +8,7 @@ from typing import Any
 
 import rfc8785
 
-from features.utils._hashing import file_sha256
+from features.utils.files.hashing import file_sha256
 
 
 def canonical_json(value: Any) -> bytes:

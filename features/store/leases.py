@@ -10,12 +10,12 @@ from pathlib import Path
 
 from filelock import SoftFileLease, Timeout
 
-from features.store._lease_holders import holder_is_dead
-from features.store._links import writable_path
 from features.store.commit import as_store_error
-from features.utils._interrupts import entering_safely
-from features.utils._optional_modes import acquire_lock
-from features.utils.atomic import EXPIRY_SECONDS, HEARTBEAT_SECONDS, make_folder, temporary_name
+from features.store.lease_holders import holder_is_dead
+from features.store.links import writable_path
+from features.utils.files.atomic import EXPIRY_SECONDS, HEARTBEAT_SECONDS, make_folder, temporary_name
+from features.utils.files.optional_modes import acquire_lock
+from features.utils.process.interrupts import entering_safely
 
 
 @contextmanager

@@ -24,14 +24,14 @@ def parts_in_use(store: Store, roots: Sequence[Manifest]) -> Iterator[tuple[Mani
     """
     by_model: dict[str, list[str]] | None = None
     listed_parts = cache(partial(_listed_parts, store))
-    for root in roots:
+    for manifest in roots:
         for kind in ("scores", "evaluation"):
-            for name, key in root.named.get(kind, {}).items():
+            for name, key in manifest.named.get(kind, {}).items():
                 parts = listed_parts(kind, key)
                 if parts is None and kind == "scores":
                     by_model = _parts_by_model(store) if by_model is None else by_model
-                    parts = by_model.get(root.named.get("model", {}).get(name, ""))
-                yield from ((root, name, part) for part in parts or ())
+                    parts = by_model.get(manifest.named.get("model", {}).get(name, ""))
+                yield from ((manifest, name, part) for part in parts or ())
 
 
 def _listed_parts(store: Store, kind: str, key: str) -> list[str] | None:

@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from features.utils._boxes import corner_areas, intersection_areas
+from features.utils.boxes import corner_areas, intersection_areas
 
 
 def box_iou(boxes: np.ndarray, others: np.ndarray) -> np.ndarray:

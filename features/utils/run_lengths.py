@@ -26,11 +26,11 @@ def encode_runs(values: Sequence[int] | np.ndarray) -> list[list[int]]:
 
 def decode_runs(listed: Sequence[Sequence[int]]) -> list[int]:
     """Decode the output of `encode_runs`."""
-    values: list[int] = _expand_runs(listed).tolist()
+    values: list[int] = expand_runs(listed).tolist()
     return values
 
 
-def _expand_runs(listed: Sequence[Sequence[int]]) -> np.ndarray:
+def expand_runs(listed: Sequence[Sequence[int]]) -> np.ndarray:
     """Decode the output of `encode_runs` to int64 (values,)."""
     first, step, count = np.array(listed, np.int64).reshape(len(listed), 3).T
     # Each run is first + step * (position - start).
@@ -38,10 +38,10 @@ def _expand_runs(listed: Sequence[Sequence[int]]) -> np.ndarray:
     return np.asarray(np.repeat(first - step * starts, count) + np.repeat(step, count) * np.arange(count.sum()))
 
 
-def _find_runs(mask: np.ndarray) -> np.ndarray:
+def find_runs(mask: np.ndarray) -> np.ndarray:
     """Return the half-open intervals in which a boolean `mask` is true, int64 (n, 2).
 
-    >>> _find_runs(np.array([True, False, True, True])).tolist()
+    >>> find_runs(np.array([True, False, True, True])).tolist()
     [[0, 1], [2, 4]]
     """
     return np.flatnonzero(np.diff(mask, prepend=False, append=False)).reshape(-1, 2)

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import cache
 
-_RARE_THRESHOLD = 50_000  # new objects between two collections; Python's default is 700
+RARE_THRESHOLD = 50_000  # new objects between two collections; Python's default is 700
 
 
 @contextmanager
@@ -32,10 +32,10 @@ def skip_collection_at_exit() -> None:
 
 
 @contextmanager
-def _rare_collections() -> Iterator[None]:
+def rare_collections() -> Iterator[None]:
     """Run the cycle collector rarely, for code that imports much on first use and holds no large arrays in cycles."""
     thresholds = gc.get_threshold()
-    gc.set_threshold(_RARE_THRESHOLD)
+    gc.set_threshold(RARE_THRESHOLD)
     try:
         yield
     finally:

@@ -16,10 +16,10 @@ Start with `reading`, whose `make_index` and `read_blocks` ask the `decoder`, wh
 
 The packages:
 
-- `_decoding`: the subprocess (`worker`), which indexes, seeks and decodes.
-- `_pixels`: from a decoded frame to an upright RGB array.
-- `_image_folders`: which files of a folder are frames, their order and their rate.
-- `_raw_streams`: the rate of a stream without a container.
-- `_scan_cache`: the files behind `scan`, and whether an entry still holds.
-- `_live`: the steps of a `stream`, from a camera's packets to timed frames.
+- `decoding`: the subprocess (`worker`), which indexes, seeks and decodes.
+- `pixels`: from a decoded frame to an upright RGB array.
+- `image_folders`: which files of a folder are frames, their order and their rate.
+- `raw_streams`: the rate of a stream without a container.
+- `scan_cache`: the files behind `scan`, and whether an entry still holds.
+- `live`: the steps of a `live.stream`, from a camera's packets to timed frames.
 """

@@ -15,11 +15,11 @@ from pathlib import Path
 import numpy as np
 
 from features.errors import SourceError, Transient
-from features.video._scan_cache.signature import require_same_signature, signature_of
 from features.video.decoder import DecoderLimits, borrow_decoder
+from features.video.decoding.seek_table import CHECKSUM_BYTES, SPAN_SUFFIX
 from features.video.index import IndexMismatch, VideoIndex
 from features.video.reading import DEFAULT_LIMITS, read_window
-from features.video.seek_table import CHECKSUM_BYTES, SPAN_SUFFIX
+from features.video.scan_cache.signature import require_same_signature, signature_of
 
 # Frames that are decoded only to be checked are returned at this size.
 THUMBNAIL_SIZE = (16, 16)

@@ -2,12 +2,12 @@
 
 import numpy as np
 
-from features.utils._gaps import DEFAULT_FPS as DEFAULT_FPS
-from features.utils._gaps import GAP_SECONDS as GAP_SECONDS
-from features.utils._gaps import GAP_STEPS as GAP_STEPS
-from features.utils._gaps import close_gaps as close_gaps
-from features.utils._gaps import find_gaps as find_gaps
-from features.utils._gaps import mean_rate as mean_rate
+from features.utils.gaps import DEFAULT_FPS as DEFAULT_FPS
+from features.utils.gaps import GAP_SECONDS as GAP_SECONDS
+from features.utils.gaps import GAP_STEPS as GAP_STEPS
+from features.utils.gaps import close_gaps as close_gaps
+from features.utils.gaps import find_gaps as find_gaps
+from features.utils.gaps import mean_rate as mean_rate
 
 # Standard camera frame rates. The NTSC rates are 24, 30 and 60 frames per 1.001 s.
 STANDARD_RATES = (24, 25, 30, 50, 60, 24 / 1.001, 30 / 1.001, 60 / 1.001)

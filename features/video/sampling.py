@@ -7,9 +7,9 @@ from typing import Any, Literal, get_args
 
 import numpy as np
 
-from features.video._resampling import Resampling, resample
 from features.video.index import VideoIndex
 from features.video.rate import close_gaps
+from features.video.resampling import Resampling, resample
 
 # Containers round timestamps (Matroska to 1 ms). A frame that is late by this many seconds is still on time.
 TICK_TOLERANCE = 1e-6
@@ -46,7 +46,7 @@ class Sampling:
         omitted = (("scaler", "opencv"), ("resampling", "previous"))
         return {name: value for name, value in asdict(self).items() if (name, value) not in omitted}
 
-    def _nominal_rate(self, source_fps: float) -> float:
+    def nominal_rate(self, source_fps: float) -> float:
         """Return the sampled frames per second, given the mean frame rate of the source."""
         return self.fps or source_fps / self.every
 

@@ -7,7 +7,7 @@ import av
 import numpy as np
 
 from features.errors import SourceError
-from features.utils.system import usable_cores
+from features.utils.process.system import usable_cores
 from features.video.decoder import DecoderLimits
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling

@@ -23,7 +23,7 @@ def store(tmp_path: Path) -> Store:
     root = Manifest(
         "mine", "user", "/p", 0.0, {"ped2": videos}, {"ped2": {"flow": flow}}, {"model": {"ped2/x": MISSING}}
     )
-    store.write_root("mine", root)
+    store.write_manifest("mine", root)
     return store
 
 

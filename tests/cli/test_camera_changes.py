@@ -13,7 +13,7 @@ import pytest
 import features as package
 from features.cli import main
 from features.evaluate.scores import Scores
-from features.pipeline._commands import launcher
+from features.pipeline.commands import launcher
 from tests.support.commands import Run, commands
 from tests.support.hub_folders import saved
 from tests.support.in_process import in_this_process

@@ -14,11 +14,11 @@ from features.config import defaults
 from features.config.schema import load_config
 from features.errors import FeaturesError, WeightsUnavailable
 from features.extract.pretrained.catalog import load_catalog
-from features.pipeline._commands import launcher, weights_prompt
-from features.pipeline._jobs.job import Job
-from features.pipeline._planning.planner import draft_plan, make_plan
-from features.pipeline._state.plan import new_plan_folder
-from features.pipeline._state.receipts import write_receipt
+from features.pipeline.commands import launcher, weights_prompt
+from features.pipeline.jobs.job import Job
+from features.pipeline.planning.planner import draft_plan, make_plan
+from features.pipeline.state.plan import new_plan_folder
+from features.pipeline.state.receipts import write_receipt
 from features.pipeline.steps.prepare import survey
 from tests.support.commands import Run, commands
 from tests.support.in_process import in_this_process

@@ -9,8 +9,8 @@ import pytest
 
 import features
 from features.config.schema import load_config
-from features.pipeline._commands import launcher
-from features.pipeline._planning.planner import make_plan
+from features.pipeline.commands import launcher
+from features.pipeline.planning.planner import make_plan
 from tests.support.commands import commands
 from tests.support.finished_project import ABNORMAL, CHANGES, write_labels, write_project
 from tests.support.in_process import in_this_process

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 import features as package
-from features.config.trained import find_training_manifest
+from features.config.trained.loading import find_training_manifest
 from tests.support.lab import write_video
 from tests.support.one_folder import one_folder  # noqa: F401
 from tests.support.seeds import slow_seeds

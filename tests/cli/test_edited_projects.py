@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 
 import features
-from features.pipeline._commands import launcher
-from features.pipeline._state.report_outputs import read_page_digest
+from features.pipeline.commands import launcher
+from features.pipeline.state.report_outputs import read_page_digest
 from features.torch import Bags
 from tests.support.commands import commands
 from tests.support.edited_project import CURATION, OTHER_EDITS, EditedProject

@@ -7,8 +7,8 @@ from errno import EACCES, EIO
 import pytest
 
 from features.errors import Damaged, StoreError
-from features.store._garbage.active_runs import announce_run
-from features.store._inspection.damage import discard_damaged
+from features.store.garbage.active_runs import announce_run
+from features.store.inspection.damage import discard_damaged
 from features.store.parts import PART_KIND, PARTS
 from features.store.segments import SegmentFolder
 from features.store.store import Store
@@ -65,7 +65,7 @@ def test_gc_keeps_the_parts_of_an_evaluation(features, store):
         pass
     with store.create("evaluation", OTHER, recipe=Dis(), inputs={}) as out:
         out.note(**{PARTS: [PART]})
-    store.write_root("mine", replace(store.root("mine"), named={"evaluation": {"all": OTHER}}))
+    store.write_manifest("mine", replace(store.read_manifest("mine"), named={"evaluation": {"all": OTHER}}))
     assert_gc_deletes_nothing(features, store, "objects/55", EIO)
 
 

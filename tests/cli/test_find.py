@@ -9,10 +9,10 @@ import pytest
 import features as package
 from features import installation
 from features.config import defaults
-from features.config.trained import load_trained_stages
+from features.config.trained.loading import load_trained_stages
 from features.errors import MissingWeights
 from features.exchange.search import search
-from features.pipeline._commands import launcher
+from features.pipeline.commands import launcher
 from tests.support.commands import Run, commands
 from tests.support.hub_folders import saved
 from tests.support.in_process import in_this_process

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from features.installation import workflow_folder
-from features.store._runs.names import shown_config
+from features.store.runs.names import shown_config
 from tests.support.lab import write_video
 from tests.support.typed_commands import typed as typed
 from tests.support.typed_commands import write_videos

@@ -10,8 +10,8 @@ import features
 from features.config.resolve import resolve
 from features.errors import FeaturesError
 from features.extract.pretrained.weights import allow_missing_weights
-from features.pipeline._commands import launcher
-from features.pipeline._state.backend_names import backend_label
+from features.pipeline.commands import launcher
+from features.pipeline.state.backend_names import backend_label
 from features.registry import find
 from tests.cli.test_short_forms import config_of, digests
 from tests.support.typed_commands import read_files, write_videos

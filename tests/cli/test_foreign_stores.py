@@ -12,22 +12,22 @@ import yaml
 
 from features.cli import main
 from features.cli.score import _training_keys
+from features.config.files.writer import write_config
 from features.config.resolve import resolve
 from features.config.schema import read_config
-from features.config.trained import load_trained_stages, relocate_weights
-from features.config.writer import write_config
+from features.config.trained.loading import load_trained_stages, relocate_weights
 from features.errors import ConfigError, StoreError
 from features.exchange import search
 from features.extract.adapters import openmmlab
 from features.extract.pretrained.weights import allow_missing_weights
-from features.pipeline._commands import launcher, source_videos
-from features.pipeline._commands.feedback import apply_marks, feedback_model
-from features.pipeline._commands.source_windows import open_source_windows
+from features.pipeline.commands import launcher, source_videos
+from features.pipeline.commands.feedback import apply_marks, feedback_model
+from features.pipeline.commands.source_windows import open_source_windows
 from features.recipe import Recipe
+from features.store.arrays.unpacked import UnpackedArtifact
 from features.store.library import Library
 from features.store.manifest import project_id
 from features.store.store import Store
-from features.store.unpacked import UnpackedArtifact
 from features.video.scan import open_scan_cache
 from tests.cli.test_normal import write_moving_object
 from tests.support.commands import commands
@@ -82,14 +82,14 @@ def features(trained, tmp_path, monkeypatch, capsys):
 
 
 def manifest(name="lobby"):
-    return next(root for root in Store("store").roots() if name in root.datasets)
+    return next(root for root in Store("store").manifests() if name in root.datasets)
 
 
 def forge(name="lobby", **changes):
     """Replace a manifest in Bob's store."""
     root = manifest(name)
     Path("store/roots", f"{root.name}.json").unlink()
-    Store("store").write_root((forged := replace(root, **changes)).name, forged)
+    Store("store").write_manifest((forged := replace(root, **changes)).name, forged)
 
 
 def stages(learned="lobby", **options):
@@ -186,7 +186,7 @@ def test_a_weights_name_cannot_choose_where_it_is_downloaded(name):
 def test_a_name_in_two_other_projects_is_ambiguous(features, trained):
     root = manifest("yard")
     other = replace(root, project="b" * 16, path="/cid", named={"model": {"yard/unusual": "c" * 64}})
-    Store("store").write_root(other.name, other)
+    Store("store").write_manifest(other.name, other)
     status, _, errors = features("score", trained / "new6", "--model", "yard")
     assert status and f"choose one of /cid/yard, {trained}/yard" in errors
     assert stages(f"{trained}/yard").models[0].learned == root.named["model"]["yard/unusual"]
@@ -248,8 +248,8 @@ def test_modules_in_the_current_folder_are_not_imported(trained, tmp_path):
         (tmp_path / f"{name}.py").write_text("open('ran', 'w'); raise ImportError")
     program = f"""
 import pathlib, subprocess
-from features.utils.subprocess_reader import read_in_subprocess
-from features.utils.system import wrap_kill_with_parent
+from features.utils.readers.subprocess_reader import read_in_subprocess
+from features.utils.process.system import wrap_kill_with_parent
 from features.video.reading import make_index
 video = pathlib.Path({str(trained / "new6/a.mp4")!r})
 assert make_index(video).frames == 10 and read_in_subprocess(pathlib.Path.is_file, video)

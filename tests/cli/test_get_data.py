@@ -20,9 +20,9 @@ import requests
 from features.datasets.benchmarks import avenue, shanghaitech, ubnormal, ucf_crime, ucsd
 from features.datasets.sources import DataSource
 from features.errors import DatasetError, NoSpace
-from features.pipeline._commands.get_data.fetch import add_source
+from features.pipeline.commands.get_data.fetch import add_source
 from features.registry import BUILTIN
-from features.store import retry
+from features.store.sharing import retry
 from tests.datasets import layouts, posed_layouts
 from tests.support.commands import commands
 from tests.support.lab import write_video
@@ -71,7 +71,7 @@ def archive(publish):
         layouts.ucsd(base := Path("made", TOP, f"UCSD{part}"), {1: 3}, {1: 3})
         layouts.intervals(base / "Test" / f"UCSD{part}.m", ["2:3"] * clips)
     layouts.bmp_masks(base / "Test/Test001_gt", [0, 1, 1], (240, 360))
-    return publish(ucsd, "_ARCHIVE")
+    return publish(ucsd, "ARCHIVE")
 
 
 @pytest.fixture
@@ -166,7 +166,7 @@ def test_links_in_a_copied_dataset_are_not_written_through(plan, archive):
 
 def test_two_runs_download_once(archive, web):
     with ThreadPoolExecutor() as pool:
-        list(pool.map(add_source, [ucsd._ARCHIVE] * 2, [ROOT] * 2))
+        list(pool.map(add_source, [ucsd.ARCHIVE] * 2, [ROOT] * 2))
     assert len(web.asked) == 1 and entries() == [TOP]
 
 
@@ -175,9 +175,9 @@ def test_a_killed_unpacking_leaves_no_subset(plan, archive, web):
     program = f"""
 import os, pathlib
 from features.datasets.sources import DataSource
-from features.pipeline._commands.get_data import archives, fetch
+from features.pipeline.commands.get_data import archives; from features.pipeline.commands.get_data import fetch
 archives.inherit_permissions = lambda path: path.match("UCSDped2/Train/*/002.tif") and os.kill(os.getpid(), 9)
-fetch.add_source({ucsd._ARCHIVE!r}, pathlib.Path("{ROOT}"))
+fetch.add_source({ucsd.ARCHIVE!r}, pathlib.Path("{ROOT}"))
 """
     assert subprocess.run([sys.executable, "-c", program], check=False).returncode == -9
     assert "add --get-data" in plan()[2] and plan(f"root={ROOT}", dataset="folder")[0] == 2

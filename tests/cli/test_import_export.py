@@ -12,8 +12,8 @@ from features.config.schema import load_config
 from features.datasets.formats import pose_format
 from features.datasets.people import People, make_people
 from features.exchange import importer
-from features.pipeline._planning.planner import make_plan
-from features.pipeline._planning.run_loader import open_run
+from features.pipeline.planning.planner import make_plan
+from features.pipeline.planning.run_loader import open_run
 from tests.datasets.formats.box_files import frame_boxes, save_boxes
 from tests.datasets.formats.crowds import crowd, same
 from tests.support.commands import Run, commands
@@ -137,15 +137,15 @@ class TestNames:
         (project / "config.yaml").write_text(CONFIG.replace("}", f", {asked}}}"))
         do_all(make_plan(load_config(project / "config.yaml"), 1, "config.yaml"))
 
-    def roots(self) -> list[bytes]:
+    def manifests(self) -> list[bytes]:
         return sorted(path.read_bytes() for path in Path("store/roots").iterdir())
 
     def test_failed_or_identical_import_leaves_manifests_unchanged(self, project: Path, features: Run) -> None:
-        before = self.roots()
+        before = self.manifests()
         pose_format("tracked-person").write(walkers(5, frames=99), project / "longer" / "1.json")
         assert features("import", "poses", "longer", "--provenance", "njust")[0] == 1
         assert features("import", "poses", "published")[0] == 1  # one video has none, as before
-        assert self.roots() == before
+        assert self.manifests() == before
         assert features("show", "videos/test/2/poses")[0] == 0
 
     def test_interrupted_import_leaves_manifests_unchanged(
@@ -154,11 +154,11 @@ class TestNames:
         def interrupted(job: object, feature: str) -> None:
             raise KeyboardInterrupt
 
-        before = self.roots()
+        before = self.manifests()
         with monkeypatch.context() as patch:
             patch.setattr(importer, "extract_batch", interrupted)
             assert features("import", "poses", "published", "--provenance", "njust")[0] == 130
-        assert self.roots() == before
+        assert self.manifests() == before
 
     def test_different_poses_are_ambiguous_until_replaced(self, project: Path, features: Run) -> None:
         pose_format("tracked-person").write(walkers(5), project / "others" / "1.json")

@@ -12,7 +12,7 @@ import yaml
 
 import features as package
 from features.config.schema import load_config
-from features.pipeline._planning.planner import make_plan
+from features.pipeline.planning.planner import make_plan
 from tests.datasets.formats.box_files import save_boxes
 from tests.support.lab import Lab, planned, write_video
 from tests.support.one_folder import one_folder  # noqa: F401

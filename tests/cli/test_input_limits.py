@@ -9,7 +9,7 @@ import pytest
 from features.datasets.annotations import frame_tables
 from features.errors import DatasetError
 from features.forensics import audit_files
-from features.utils import tables, text_files
+from features.utils.readers import tables, text_files
 from tests.support.typed_commands import typed as typed
 from tests.support.typed_commands import write_videos
 

@@ -12,8 +12,8 @@ import pytest
 
 import features
 from features.config.schema import read_config
-from features.pipeline._planning.planner import make_plan
-from features.store._runs.names import run_name
+from features.pipeline.planning.planner import make_plan
+from features.store.runs.names import run_name
 from features.store.store import Store
 from features.video.scan import open_scan_cache
 from tests.datasets.formats.box_files import frame_boxes, save_boxes

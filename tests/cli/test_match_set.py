@@ -20,7 +20,7 @@ def test_set_with_a_wrong_recipe_is_detected(features: Run, store: Store) -> Non
 def test_set_with_the_correct_recipe_passes(features: Run, store: Store) -> None:
     put(store, key_of(Dis()), Dis(), "a")
     source = "a" * 64
-    store.write_root(
+    store.write_manifest(
         "mine", Manifest("mine", "ann", "/p", 1.0, {"x": {"v": source}}, {"x": {"flow": {source: key_of(Dis())}}})
     )
     code, out, _ = features("match", store.path)

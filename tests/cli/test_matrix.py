@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 import yaml
 
-from features.pipeline._commands import launcher
-from features.pipeline._commands.launcher import run_workflow
+from features.pipeline.commands import launcher
+from features.pipeline.commands.launcher import run_workflow
 from tests.support.commands import Run, commands
 from tests.support.in_process import in_this_process
 from tests.support.lab import write_video

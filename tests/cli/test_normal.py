@@ -15,7 +15,7 @@ from features.cli import main
 from features.cli.normal import parse_video_and_time
 from features.config.defaults import read_marks, with_marks
 from features.errors import ConfigError
-from features.pipeline._commands import feedback, launcher
+from features.pipeline.commands import feedback, launcher
 from tests.support.commands import Run, commands
 from tests.support.in_process import in_this_process
 

@@ -7,7 +7,7 @@ import pytest
 
 from features.cli import normal
 from features.errors import ConfigError
-from features.pipeline._commands import feedback, feedback_marks
+from features.pipeline.commands import feedback, feedback_marks
 
 
 def undo(monkeypatch, **marks):

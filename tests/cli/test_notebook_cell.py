@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from features.cli import main
-from features.cli.shared.progress import show_progress
-from features.pipeline._commands.launcher import RuleProgress
+from features.cli.shared.running.progress import show_progress
+from features.pipeline.commands.launcher import RuleProgress
 from tests.support.lab import write_video
 
 CELL = {"TERM": "xterm-color", "GIT_PAGER": "cat", "FORCE_COLOR": "1"}

@@ -12,8 +12,8 @@ import features
 from features.datasets.discovery.sidecars import contains_masks
 from features.datasets.discovery.videos import find_videos
 from features.errors import SourceError
-from features.video import stream
-from features.video._decoding.probe import index_images
+from features.video.decoding.probe import index_images
+from features.video.live import stream
 from features.video.sampling import Sampling
 from tests.support.typed_commands import typed as typed
 

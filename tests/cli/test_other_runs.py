@@ -9,12 +9,12 @@ import pytest
 
 import features
 from features.config.schema import read_config
-from features.exchange.view._lookup import find_by_name
-from features.pipeline._commands import launcher
-from features.pipeline._commands.feedback import feedback_model
-from features.pipeline._planning.planner import make_plan
-from features.report.runs import find_run, list_runs
-from features.store._runs.names import run_name
+from features.exchange.view.lookup import find_by_name
+from features.pipeline.commands import launcher
+from features.pipeline.commands.feedback import feedback_model
+from features.pipeline.planning.planner import make_plan
+from features.report.runs.rows import find_run, list_runs
+from features.store.runs.names import run_name
 from tests.support.commands import commands
 from tests.support.edited_project import write_video
 from tests.support.in_process import in_this_process

@@ -69,7 +69,7 @@ def test_the_folder_of_a_removed_video_is_named(typed, project):
 
 @pytest.mark.integration
 def test_figures_of_earlier_results_are_named(typed, project, monkeypatch):
-    monkeypatch.setattr("features.cli.shared._runs_export.FIGURE_FORMATS", ["svg"])
+    monkeypatch.setattr("features.cli.shared.runs_export.FIGURE_FORMATS", ["svg"])
     touch(Path("paper"), "method.svg", "drafts/roc.svg")
     assert "also has" not in typed("runs --figures paper")
     remove_video(typed)
@@ -83,8 +83,8 @@ def test_figures_of_earlier_results_are_named(typed, project, monkeypatch):
 
 @pytest.mark.integration
 def test_the_table_comes_first_and_single_videos_last(typed, project, monkeypatch):
-    for module in ("figures", "score_figures"):
-        monkeypatch.setattr(f"features.report._results.{module}.save_figure", lambda _, stem, *rest: print(stem) or [])
+    for module in ("figures.curves", "figures.scores"):
+        monkeypatch.setattr(f"features.report.results.{module}.save_figure", lambda _, stem, *rest: print(stem) or [])
     typed("run --config clips=idea.py:two")
     progress, stems = typed("runs --figures paper").split("2 runs, in percent")
     assert [stem.count("/") for stem in stems.split()] == [2] * 8 + [3] * 8

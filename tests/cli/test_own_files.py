@@ -13,8 +13,8 @@ import yaml
 from PIL import Image
 
 import features as package
-from features.config._origin import generated_file
-from features.config.writer import write_config
+from features.config.files.origin import generated_file
+from features.config.files.writer import write_config
 from tests.support.lab import write_video
 from tests.support.one_folder import one_folder, read_folder  # noqa: F401
 from tests.support.paths import PROJECT

@@ -10,8 +10,8 @@ from features.cli.plan import brief_plan
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.models.base import ModelRecipe, Workload
-from features.pipeline._commands import calibration
-from features.pipeline._planning.inspection import inspect_run
+from features.pipeline.commands import calibration
+from features.pipeline.planning.inspection import inspect_run
 from features.recipe import Context
 from features.registry import find, names
 from tests.support.lab import Lab, write_video
@@ -83,7 +83,7 @@ def test_the_fast_tvl1_is_advised_for_a_short_run_too(tmp_path, variant, advised
 
 @pytest.mark.parametrize("models", [[], ["stgnf"]])
 def test_a_lower_frame_rate_is_not_advised_to_a_model_of_tracks(tmp_path, monkeypatch, models):
-    monkeypatch.setattr("features.pipeline.estimates._advice._feature_seconds", lambda _: {"boxes": 1e6})
+    monkeypatch.setattr("features.pipeline.estimates.advice._feature_seconds", lambda _: {"boxes": 1e6})
     features = {"boxes": "motion", "poses": "import", "tracks": "bytetrack"}
     run = inspect_run(Lab(tmp_path).config(dataset="plaza", root=None, features=features, models=models))
     assert ("fps: 5" in brief_plan(run)) == (not models)

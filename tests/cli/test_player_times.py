@@ -12,13 +12,13 @@ import pytest
 
 import features
 from features.datasets.base import Video
-from features.datasets.folder import Folder
-from features.exchange.view.overlays import _as_frames
+from features.datasets.folder.dataset import Folder
+from features.exchange.view.overlays import as_frames
 from features.exchange.view.videos import open_video
-from features.pipeline._commands import launcher
-from features.report._sections.framecharts import time_ticks
+from features.pipeline.commands import launcher
 from features.report.data import ReportVideo
-from features.report.event_table import Span, Stretch
+from features.report.events.table import Span, Stretch
+from features.report.sections.framecharts import time_ticks
 from features.video.reading import make_index
 from features.video.scan import ScanCache
 from tests.support.commands import commands
@@ -159,5 +159,5 @@ def test_the_times_of_a_run(capsys, monkeypatch):
     with ExitStack() as stack:
         shown = open_video(library, dataset, "a", None, lambda: Video("a", path, "test"), stack)
         assert shown.facts.at(10).clock == "0:03.0"
-        assert _as_frames("0:03.1-0:04", shown.footage) == "11:20"
+        assert as_frames("0:03.1-0:04", shown.footage) == "11:20"
     assert "the first is at 0:02.0" in command("view", "videos/a.mp4", "--frames", "0:00-0:01")[2]

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from bench.quiet_cameras import FPS, ROOM_SIZE, read_frames, write_clip
-from features.pipeline._commands import launcher
+from features.pipeline.commands import launcher
 from tests.cli.test_camera_changes import FEATURES, footage, write
 from tests.support.in_process import in_this_process
 

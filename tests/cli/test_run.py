@@ -10,7 +10,7 @@ import yaml
 
 from features import installation
 from features.cli import run
-from features.cli.shared.run_setup import prepare_config
+from features.cli.shared.running.run_setup import prepare_config
 from features.config.defaults import (
     default_features,
     default_model,
@@ -19,9 +19,9 @@ from features.config.defaults import (
     read_regions,
 )
 from features.config.schema import load_config
-from features.pipeline._commands import launcher
-from features.pipeline._planning.planner import make_plan
-from features.pipeline._state.receipts import Receipt, write_receipt
+from features.pipeline.commands import launcher
+from features.pipeline.planning.planner import make_plan
+from features.pipeline.state.receipts import Receipt, write_receipt
 from tests.support.commands import Run, commands
 from tests.support.in_process import in_this_process
 from tests.support.lab import Lab, write_video

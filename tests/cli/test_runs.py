@@ -13,13 +13,13 @@ import pytest
 
 from features.evaluate.curves import write_curves
 from features.evaluate.evaluation import Evaluation, ResultRow, System, evaluate
-from features.evaluate.metrics import MetricValue
+from features.evaluate.metrics.frame_level import MetricValue
 from features.evaluate.protocols import find_protocols
 from features.evaluate.recipe import EvaluationRecipe
-from features.report.compare import RunComparison
-from features.report.results import SeedFamily
-from features.report.runs import StoredRun as StoredRun
-from features.report.runs_page import format_change
+from features.report.results.tables import SeedFamily
+from features.report.runs.compare import RunComparison
+from features.report.runs.page import format_change
+from features.report.runs.rows import StoredRun as StoredRun
 from features.store.digest import digest
 from features.store.manifest import Manifest
 from features.store.store import Store
@@ -73,7 +73,7 @@ def add_run(
     }
     root = Manifest("mine", "user", "/p", START_TIME + 86400 * day, {dataset: {}}, {}, named, config, recipes=key)
     root = replace(root, frozen={"features": features, "models": dict(made)})
-    store.write_root(root.name, root)
+    store.write_manifest(root.name, root)
     return root
 
 
@@ -83,12 +83,12 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("runs")
     store = Store(folder / "store", create=True)
     before = add_run(store, "one.yaml", {"net 0": POOR}, models(2, 0), day=1)
-    store.write_root(before.earlier_name, before)
+    store.write_manifest(before.earlier_name, before)
     add_run(store, "one.yaml", {"net 0": GOOD, "net 1": POOR}, models(9, 0, 1), day=2)
     two = add_run(
         store, "two.yaml", {"sharp": GOOD}, {"sharp": recipe("model", "net", epochs=9, seed=0)}, flow="fine", day=3
     )
-    store.write_root(two.pin_name, two)  # a pin does not count as another run
+    store.write_manifest(two.pin_name, two)  # a pin does not count as another run
     add_run(store, "other.yaml", {"net 0": GOOD}, models(9, 0), dataset="avenue", day=4)
     return folder
 
@@ -187,7 +187,7 @@ def test_a_terminal_gets_only_the_latest_of_many_runs(runs: Run, monkeypatch: py
     def configs(*options: str) -> set[str]:
         return set(re.findall(r"(\w+)\.yaml", runs("runs", *options)[1]))
 
-    monkeypatch.setattr("features.cli.shared.output._SCREEN_ROWS", 2)
+    monkeypatch.setattr("features.cli.shared.output.SCREEN_ROWS", 2)
     assert configs() == {"one", "two", "other"}
     latex = runs("runs", "--latex")
 

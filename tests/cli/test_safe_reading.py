@@ -11,7 +11,7 @@ import pytest
 
 import features
 from features.errors import StoreError
-from features.store.unpacked import UnpackedArtifact
+from features.store.arrays.unpacked import UnpackedArtifact
 from tests.exchange.publish.test_privacy import MARKER, leaks
 from tests.support.typed_commands import typed as typed
 from tests.support.typed_commands import write_videos

@@ -11,12 +11,12 @@ import pytest
 import yaml
 
 from features.cli import run
-from features.cli.shared.run_setup import prepare_config
+from features.cli.shared.running.run_setup import prepare_config
 from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.errors import ConfigError
 from features.extract.pretrained.weights import allow_missing_weights
-from features.pipeline._commands import launcher
+from features.pipeline.commands import launcher
 from tests.support.commands import commands
 from tests.support.in_process import in_this_process
 from tests.support.lab import write_video

@@ -7,9 +7,9 @@ import cv2
 import numpy as np
 import pytest
 
-from features.pipeline._commands import launcher
-from features.report._sections.framecharts import time_ticks
+from features.pipeline.commands import launcher
 from features.report.data import ReportVideo
+from features.report.sections.framecharts import time_ticks
 from tests.support.commands import commands
 from tests.support.in_process import in_this_process
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from features.config.schema import load_config
-from features.pipeline._planning.planner import make_plan
+from features.pipeline.planning.planner import make_plan
 from tests.support.lab import do_all, write_video
 from tests.support.typed_commands import typed as typed
 

@@ -4,7 +4,7 @@ from argparse import Namespace
 
 import pytest
 
-from features.cli.shared.run_setup import location_keys
+from features.cli.shared.running.run_setup import location_keys
 from features.datasets.discovery.videos import videos_by_id
 from features.errors import ConfigError
 

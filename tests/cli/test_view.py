@@ -9,7 +9,7 @@ import pytest
 
 import features as package
 from features.report import view
-from features.report._media import frame_number
+from features.report.media import frame_number
 from tests.support.commands import commands
 from tests.support.lab import Lab, a_narrow_network
 

@@ -8,8 +8,8 @@ import pytest
 from snakemake.settings.types import ResourceSettings
 
 from features.cluster import slurm_executor
-from features.cluster._site import fallback, sbatch
-from features.cluster._site.sbatch import Sbatch, Verdict
+from features.cluster.site import fallback, sbatch
+from features.cluster.site.sbatch import Sbatch, Verdict
 from features.cluster.slurm_executor import REFUSAL_TIMEOUT, Executor, PatientExecutor, plugin
 from features.cluster.slurm_jobs import SlurmStatus
 
@@ -76,7 +76,7 @@ def slurm(monkeypatch):
     monkeypatch.setattr(sbatch, "_run", slurm.test)
     monkeypatch.setattr(sbatch, "list_own_jobs", slurm.list_own_jobs)
     monkeypatch.setattr(slurm_executor, "list_own_jobs", slurm.list_own_jobs)
-    monkeypatch.setattr(slurm_executor, "_user_has_jobs_besides", lambda job: False)
+    monkeypatch.setattr(slurm_executor, "user_has_jobs_besides", lambda job: False)
     monkeypatch.setattr(slurm_executor, "monotonic", lambda: slurm.now)
     return slurm
 

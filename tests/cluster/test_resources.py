@@ -13,10 +13,10 @@ from snakemake.settings.types import ResourceSettings
 from snakemake_executor_plugin_slurm.partitions import read_partition_file
 
 from features.cluster import resources
-from features.cluster._site.partition_file import parse_partitions
 from features.cluster.options import SubmissionOptions, configure_slurm_executor
 from features.cluster.partitions import Partition, common_limits, list_partitions, named_partitions
 from features.cluster.resources import Resources, resources_of_job, resources_of_rules, resources_of_run
+from features.cluster.site.partition_file import parse_partitions
 from features.cluster.slurm_executor import _choose_partition
 from features.config.resolve import resolve
 from features.config.schema import read_config

@@ -8,10 +8,10 @@ import pytest
 from snakemake.settings.types import ResourceSettings
 
 from features.cluster import resources
-from features.cluster._site import sbatch
-from features.cluster._site.sbatch import Sbatch, account_option, gpu_options
 from features.cluster.options import SubmissionOptions
 from features.cluster.resources import resources_of_rules, resources_of_run
+from features.cluster.site import sbatch
+from features.cluster.site.sbatch import Sbatch, account_option, gpu_options
 from features.pipeline.workflow import Workflow
 from tests.support.mock_site import install_site
 from tests.support.plans import batch, plan_in

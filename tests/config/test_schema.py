@@ -7,7 +7,7 @@ from features.config.schema import load_config, read_config
 from features.errors import ConfigError
 from features.extract.pretrained.missing import can_download, missing_weights
 from features.extract.pretrained.weights import allow_missing_weights
-from features.pipeline._planning.run_loader import open_dataset
+from features.pipeline.planning.run_loader import open_dataset
 from tests.support.shipped import demo_config, shipped_configs
 
 

@@ -9,9 +9,9 @@ import pytest
 from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.config.stages import Stages
-from features.config.trained import relocate_weights
+from features.config.trained.loading import relocate_weights
 from features.errors import ConfigError, MissingWeights
-from features.pipeline._state.evaluation_key import resolve_evaluation
+from features.pipeline.state.evaluation.key import resolve_evaluation
 from features.recipe import Recipe
 from features.store.digest import artifact_key
 

@@ -12,13 +12,13 @@ import pytest
 from features.cli import main
 from features.cli.shared.configs import config_values, parse_overrides
 from features.cli.shared.stores import store_paths
-from features.config import yaml_loader
+from features.config.files import yaml_loader
+from features.config.files.writer import write_config
 from features.config.resolve import resolve
 from features.config.schema import load_config, read_config
-from features.config.writer import write_config
 from features.errors import ConfigError
-from features.pipeline._planning.run_loader import open_dataset
-from features.pipeline._snakemake.snakemake_config import reparse_config
+from features.pipeline.planning.run_loader import open_dataset
+from features.pipeline.snakemake.snakemake_config import reparse_config
 from features.pipeline.workflow import (
     HUGE_PAGES_ENV,
     PIP_NO_DEPS_ENV,
@@ -26,7 +26,7 @@ from features.pipeline.workflow import (
     default_config_file,
     load_workflow,
 )
-from features.utils.paths import expand_option, expand_path
+from features.utils.files.paths import expand_option, expand_path
 from tests.support.commands import commands
 from tests.support.lab import write_video
 from tests.support.paths import GOLDEN_DIR
@@ -180,7 +180,7 @@ class TestPaths:
         self, words: list[str], root: str, work: str, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
     ) -> None:
         monkeypatch.setenv("SCRATCH", str(tmp_path / "scratch"))
-        monkeypatch.setattr("features.pipeline._commands.launcher.run_workflow", lambda file, folder, cores: iter(()))
+        monkeypatch.setattr("features.pipeline.commands.launcher.run_workflow", lambda file, folder, cores: iter(()))
         write_video(Path("my $HOME videos/test/a.mp4"))
         Path("utf16.yaml").write_text("root: my $HOME videos\nfeatures: {flow: dis}\n", encoding="utf-16")
         main(["run", *words, "--cores", "1"])  # the workflow is mocked, so there is no summary

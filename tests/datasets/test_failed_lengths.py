@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from features.datasets._file_facts import FileFacts
 from features.datasets.benchmarks.poselift import PoseLift
-from features.datasets.formats.corrections import _was_misread_cached
+from features.datasets.file_facts import FileFacts
+from features.datasets.formats.corrections import was_misread_cached
 from features.errors import Transient
 from tests.datasets import posed_layouts
 from tests.datasets.benchmarks.test_xd_violence import open_dataset, tree  # noqa: F401
@@ -30,7 +30,7 @@ def test_poses(tmp_path, monkeypatch):
     first, second = PoseLift(tmp_path, tmp_path / "work").videos()
     assert not first._read_error and "02_92" in second._read_error
     with pytest.raises(Transient, match="02_92"):
-        _was_misread_cached(second.path, FileFacts(None))
+        was_misread_cached(second.path, FileFacts(None))
 
 
 def test_clip_features(tree, monkeypatch):  # noqa: F811

@@ -12,7 +12,7 @@ import pytest
 from features.datasets.clip_formats import mist
 from features.datasets.discovery import start_time
 from features.errors import Transient
-from features.utils.safe_read import reading
+from features.utils.readers.safe_read import reading
 from tests.support.faults import Fault, each_fault
 from tests.support.finished_project import run_in_process, write_project
 from tests.support.mp4_boxes import SINCE_1904, mp4

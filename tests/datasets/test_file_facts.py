@@ -13,12 +13,12 @@ from typing import Any
 import numpy as np
 import pytest
 
-from features.datasets import _file_facts
-from features.datasets._file_facts import FileFacts
+from features.datasets import file_facts
 from features.datasets.clip_formats import clip_format
 from features.datasets.clip_formats.base import of_array
+from features.datasets.file_facts import FileFacts
 from features.errors import SourceError
-from features.pipeline._planning.run_loader import open_run
+from features.pipeline.planning.run_loader import open_run
 from features.registry import names
 from tests.datasets import posed_layouts
 from tests.datasets.weak_layouts import lines
@@ -57,7 +57,7 @@ def watch() -> Any:
 def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
     """An empty project. The scan cache trusts its files at once, instead of hashing them again for two seconds."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("features.video._scan_cache.signature.SETTLED_NS", 0)
+    monkeypatch.setattr("features.video.scan_cache.signature.SETTLED_NS", 0)
     return Lab(tmp_path)
 
 
@@ -179,4 +179,4 @@ def test_errors_are_not_cached(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("age", "expected"), [(0, False), (5, True), (-60, False)])
 def test_a_fresh_file_with_times_in_whole_seconds_is_not_cached(age: int, expected: bool) -> None:
     status: Any = SimpleNamespace(st_ctime_ns=(int(time.time()) - age) * 10**9)
-    assert _file_facts._wait_until_settled(status) == expected
+    assert file_facts._wait_until_settled(status) == expected

@@ -12,10 +12,10 @@ import pytest
 from pydantic import Field
 
 from features.config.schema import read_config
-from features.datasets._holdout import HoldOut, HoldOutOptions, choose_held_out, create_dataset, scored_split
 from features.datasets.base import Dataset, DatasetOptions
+from features.datasets.holdout import HoldOut, HoldOutOptions, choose_held_out, create_dataset, scored_split
 from features.errors import ConfigError, DatasetError
-from features.pipeline._planning.run_loader import open_dataset, open_run
+from features.pipeline.planning.run_loader import open_dataset, open_run
 from tests.datasets.weak_layouts import features, lines, pickled
 
 TRAINING = [f"train/{label}/{number}" for label in ("abnormal", "normal") for number in range(5)]

@@ -3,9 +3,9 @@
 import numpy as np
 import pytest
 
-from features.datasets.folder import Folder
+from features.datasets.folder.dataset import Folder
 from features.errors import DatasetError
-from features.forensics._video_names import match_video_names
+from features.forensics.video_names import match_video_names
 from tests.datasets import layouts
 
 

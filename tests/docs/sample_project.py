@@ -15,7 +15,7 @@ import features
 from features.cli import main
 from features.config.schema import load_config
 from features.extract.pretrained.catalog import load_catalog
-from features.pipeline._planning.planner import make_plan
+from features.pipeline.planning.planner import make_plan
 from tests.datasets import layouts, posed_layouts, weak_layouts
 from tests.datasets.benchmarks import (
     test_aihub,

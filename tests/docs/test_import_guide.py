@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from features.cli import main
-from features.pipeline._commands import launcher
+from features.pipeline.commands import launcher
 from tests.docs.documented import fenced
 from tests.support.in_process import in_this_process
 from tests.video.numbered import write_video

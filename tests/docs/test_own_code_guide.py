@@ -9,7 +9,7 @@ import pytest
 import features
 from features.cli import main
 from features.errors import ConfigError
-from features.pipeline._commands import launcher
+from features.pipeline.commands import launcher
 from tests.docs.documented import section_blocks
 from tests.support.in_process import in_this_process
 from tests.support.paths import PROJECT

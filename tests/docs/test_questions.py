@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 import yaml
 
-from features.pipeline._commands import launcher
+from features.pipeline.commands import launcher
 from features.store.store import Store
 from tests.docs.documented import fenced
 from tests.support.in_process import in_this_process

@@ -13,7 +13,7 @@ import features
 from features.cli import main
 from features.errors import StoreError
 from features.extract.poses.table import read_people
-from features.pipeline._commands import launcher
+from features.pipeline.commands import launcher
 from tests.docs.documented import FENCE
 from tests.support.in_process import in_this_process
 from tests.support.lab import write_video

@@ -10,7 +10,7 @@ import torch
 import yaml
 
 import features
-from features.pipeline._commands import launcher
+from features.pipeline.commands import launcher
 from tests.docs.documented import section_blocks
 from tests.support.in_process import in_this_process
 from tests.support.lab import write_video

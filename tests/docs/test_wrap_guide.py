@@ -12,7 +12,7 @@ import yaml
 
 import features
 from features.cli import main
-from features.pipeline._commands import launcher
+from features.pipeline.commands import launcher
 from tests.docs.documented import section_blocks
 from tests.support.in_process import in_this_process
 

@@ -11,14 +11,14 @@ from sklearn.metrics import roc_auc_score
 
 from features import registry
 from features.config.stages import ModelStage
-from features.datasets.folder import Folder
+from features.datasets.folder.dataset import Folder
 from features.evaluate.evaluation import Evaluation
 from features.forensics.audit import audit
 from features.models.sentences import SentencesRecipe
-from features.pipeline._jobs.part_store import PartStore
-from features.pipeline._planning.run_loader import open_run
-from features.pipeline._state.evaluation_key import evaluation_key, resolve_evaluation
-from features.pipeline.steps.baseline_systems import BaselineSystems, comparable_baselines
+from features.pipeline.jobs.part_store import PartStore
+from features.pipeline.planning.run_loader import open_run
+from features.pipeline.state.evaluation.key import evaluation_key, resolve_evaluation
+from features.pipeline.steps.evaluation.baseline_systems import BaselineSystems, comparable_baselines
 from tests.extract.clips.tiny import VIEW
 from tests.support.lab import Lab, write_video
 

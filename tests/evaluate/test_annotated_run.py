@@ -9,7 +9,7 @@ import pytest
 
 from features import registry
 from features.datasets.base import NORMAL, Annotation, Video
-from features.datasets.folder import Folder
+from features.datasets.folder.dataset import Folder
 from features.evaluate.evaluation import Evaluation, System, evaluate
 from features.evaluate.protocols import find_protocols
 from features.store.store import Store

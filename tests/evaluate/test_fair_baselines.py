@@ -10,19 +10,19 @@ import numpy as np
 import pytest
 
 import features
-from features.evaluate.baselines import BY_PLACE_BASELINE
-from features.evaluate.by_place import MotionVideo, PlaceBaseline
+from features.evaluate.baselines.by_location import MotionVideo, PlaceBaseline
+from features.evaluate.baselines.catalogue import BY_PLACE_BASELINE
 from features.evaluate.curves import ScoreCurves, read_curves
 from features.evaluate.evaluation import Evaluation, ResultRow
-from features.evaluate.metrics import MetricValue
+from features.evaluate.metrics.frame_level import MetricValue
 from features.models import sentences
 from features.models.base import Features
 from features.models.unusual.smoothing import smooth_measurements
-from features.report.columns import HEADLINE_METRIC
-from features.report.results import ResultTable, best_baseline
+from features.report.results.columns import HEADLINE_METRIC
+from features.report.results.tables import ResultTable, best_baseline
 from features.store.parts import PART_KIND
 from features.store.store import Store
-from tests.evaluate.test_window_baselines import FAR, NEAR, passing
+from tests.evaluate.baselines.test_window_baselines import FAR, NEAR, passing
 from tests.support.lab import Lab, do, order, write_video
 
 WINDOW = "mean flow in a window"

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from features.errors import DatasetError
-from features.evaluate.metrics import LabelledFrames, auc
+from features.evaluate.metrics.frame_level import LabelledFrames, auc
 from features.evaluate.protocols import PROTOCOLS, find_protocols
 from features.evaluate.validation import check_scores
 from tests.evaluate.truths import evaluate_one

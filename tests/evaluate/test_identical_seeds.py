@@ -8,10 +8,10 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from features.evaluate._caveats import SAME_SCORES, is_fair
-from features.evaluate._seeds import REMEDY, with_same_scores_caveats, with_seed_caveats
+from features.evaluate.caveats import SAME_SCORES, is_fair
 from features.evaluate.evaluation import System, evaluate
 from features.evaluate.protocols import find_protocols
+from features.evaluate.seeds import REMEDY, with_same_scores_caveats, with_seed_caveats
 from tests.support.commands import commands
 from tests.support.lab import Lab, write_video
 from tests.support.pages import page_text

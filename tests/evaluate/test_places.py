@@ -8,9 +8,10 @@ import numpy as np
 import pytest
 
 from features.errors import DatasetError
-from features.evaluate.cells import ScoreMaps
 from features.evaluate.evaluation import Evaluation, LocalisationResult, System, evaluate_threshold
-from features.evaluate.localisation import (
+from features.evaluate.metrics.cells import ScoreMaps
+from features.evaluate.metrics.frame_level import LabelledFrames, MetricValue, rates_above
+from features.evaluate.metrics.localisation import (
     MaskedVideo,
     evaluate_localisation,
     finite_objects,
@@ -19,7 +20,6 @@ from features.evaluate.localisation import (
     mask_regions,
     select_masks,
 )
-from features.evaluate.metrics import LabelledFrames, MetricValue, rates_above
 from features.evaluate.protocols import find_protocols
 from features.evaluate.scores import AlarmThreshold
 from tests.evaluate.truths import evaluate_one

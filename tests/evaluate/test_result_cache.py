@@ -6,7 +6,7 @@ from dataclasses import make_dataclass, replace
 import numpy as np
 import pytest
 
-from features.evaluate import _result_cache, evaluation
+from features.evaluate import evaluation, result_cache
 from features.evaluate.evaluation import System, evaluate
 from features.evaluate.protocols import find_protocols
 
@@ -90,7 +90,7 @@ def test_a_new_field_joins_the_key(tmp_path, measured, monkeypatch, name):
 
 def test_an_argument_that_cannot_be_hashed_is_rejected(tmp_path):
     with pytest.raises(TypeError, match="a function cannot be part of a cache key"):
-        _result_cache.ResultCache(tmp_path, int).call(len, [lambda: 1])
+        result_cache.ResultCache(tmp_path, int).call(len, [lambda: 1])
 
 
 DAMAGE = {
@@ -114,7 +114,7 @@ def test_a_damaged_entry_is_replaced(tmp_path, damage):
 
 def test_entries_of_another_version_are_not_read(tmp_path, measured, monkeypatch):
     evaluate(**arguments(), cache=tmp_path)
-    monkeypatch.setattr(_result_cache, "_source_digest", lambda: "another")
+    monkeypatch.setattr(result_cache, "_source_digest", lambda: "another")
     evaluate(**arguments(), cache=tmp_path)
     assert len(measured) == 4
 

@@ -6,8 +6,8 @@ import inspect
 import numpy as np
 import pytest
 
-from features.evaluate.descriptions import describe_frequency
-from features.evaluate.events import describe_event
+from features.evaluate.events.descriptions import describe_frequency
+from features.evaluate.events.ranking import describe_event
 from features.evaluate.scores import AlarmThreshold, SpeedMeasures
 from features.models.events import AnomalyEvent
 

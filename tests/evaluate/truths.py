@@ -12,9 +12,9 @@ import numpy as np
 
 from features.datasets.annotations.clip_labels import align_to_clips, to_half_open
 from features.datasets.base import Annotation
-from features.evaluate._records import Role
 from features.evaluate.evaluation import Evaluation, System, evaluate
 from features.evaluate.protocols import Protocol
+from features.evaluate.records import Role
 from features.video.windows import clip_count
 from tests.support.paths import SHARED
 

@@ -12,7 +12,7 @@ from features.extract.feature import Machine
 from features.extract.runtime.devices import configure_machine
 from features.recipe import Context
 from features.registry import find
-from features.utils.system import usable_cores
+from features.utils.process.system import usable_cores
 from tests import compare_devices
 from tests.extract.clips.packing import FLOW_VIEWS, assert_same_bits, noise_video
 from tests.extract.device_results import (

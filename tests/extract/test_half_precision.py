@@ -10,7 +10,7 @@ import torch
 from features.extract.feature import Machine
 from features.extract.flow.raft_network import CorrelationPyramid, Raft
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.runtime import _precision
+from features.extract.runtime import precision as _precision
 from features.extract.runtime.networks import NumpyRunner
 from features.recipe import Context
 from features.registry import find
@@ -112,8 +112,8 @@ def test_bfloat16_of_the_large_networks(kind, entry, context, tmp_path):
 
 @pytest.mark.parametrize(("flags", "warnings"), [("avx2 avx512f", 1), ("avx2 amx_bf16", 0)])
 def test_emulated_bfloat16_warns_once(flags, warnings, tmp_path, monkeypatch, caplog):
-    monkeypatch.setattr(_precision, "_CPU_INFO", tmp_path / "cpuinfo")
-    _precision._CPU_INFO.write_text(f"flags : {flags}")
+    monkeypatch.setattr(_precision, "CPU_INFO", tmp_path / "cpuinfo")
+    _precision.CPU_INFO.write_text(f"flags : {flags}")
     _precision.warn_of_emulated_bfloat16.cache_clear()
     for precision in ("float32", "bfloat16", "bfloat16"):
         NumpyRunner(torch.nn.Linear(2, 2), "cpu", precision)(np.ones((1, 2)))

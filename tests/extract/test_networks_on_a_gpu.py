@@ -9,7 +9,7 @@ import pytest
 from torch import Tensor
 
 from features.extract.feature import Machine
-from features.pipeline.steps.worker_pool import WorkerPool
+from features.pipeline.steps.extraction.worker_pool import WorkerPool
 from features.recipe import Context
 from features.registry import find
 from features.store.store import Store

@@ -9,13 +9,13 @@ import numpy as np
 import pytest
 
 from features.errors import Damaged, StoreError
-from features.extract._chunk_cache import ChunkCache
+from features.extract.chunk_cache import ChunkCache
 from features.extract.clips.table import ClipRows, ClipsWriter
 from features.extract.rows import artifact_locations, open_cached, raw_scale, read_frame_range
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
+from features.store.arrays.table import TableWriter
 from features.store.artifact import Artifact
 from features.store.store import Store
-from features.store.table import TableWriter
 from tests.support.stored_rows import LABELS, POSES, MockRecipe, stored
 
 

@@ -9,7 +9,7 @@ import pytest
 
 import features
 from features.config.stages import unfreeze_recipe
-from features.config.trained import load_trained_stages
+from features.config.trained.loading import load_trained_stages
 from features.extract.feature import TRUE_TIMES, FeatureRecipe, Machine
 from features.extract.flow.dis import DisRecipe
 from features.extract.frames.recipe import FramesRecipe

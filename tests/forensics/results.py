@@ -5,11 +5,11 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from features.forensics._ground_truth import ground_truth_from_file
-from features.forensics._score_readings import scores_by_video
-from features.forensics._video_names import read_listed_videos
 from features.forensics.audit import Audit, audit
 from features.forensics.audit_files import read_values
+from features.forensics.ground_truth import ground_truth_from_file
+from features.forensics.score_readings import scores_by_video
+from features.forensics.video_names import read_listed_videos
 from tests.support.commands import Run
 
 

@@ -10,7 +10,7 @@ from PIL import Image
 
 from features.errors import WeightsError
 from features.extract.clips import presets
-from features.extract.clips.network import WEIGHTS_FIELDS, Embed, NetworkRecipe
+from features.extract.clips.networks.base import WEIGHTS_FIELDS, Embed, NetworkRecipe
 from features.extract.clips.presets import ClipPreset
 from features.extract.pretrained.weights import load_state_dict
 from features.recipe import Weights

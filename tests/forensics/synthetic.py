@@ -6,8 +6,8 @@ import numpy as np
 import torch
 from torch import nn
 
-from features.extract.clips._preprocessing.transforms import make_crops
-from features.extract.clips.view import CropOrder
+from features.extract.clips.preprocessing.transforms import make_crops
+from features.extract.clips.preprocessing.view import CropOrder
 from features.forensics.compare.clips import ClipSet
 from features.video.windows import TailPolicy, clip_windows
 

@@ -10,8 +10,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from features.errors import DatasetError
-from features.evaluate.alarm_metrics import AlarmMetrics
-from features.evaluate.oracles import perfect_video_label
+from features.evaluate.baselines.oracles import perfect_video_label
+from features.evaluate.metrics.alarm_level import AlarmMetrics
 from features.evaluate.protocols import PROTOCOLS, gaussian_smooth, minmax_normalise
 from features.forensics.audit import PUBLISHED_RESULTS, AlarmOptions, Audit, audit
 from features.forensics.audit_checks import check_boundaries, measure_boundaries

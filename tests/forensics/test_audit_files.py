@@ -10,10 +10,10 @@ import pytest
 from features.cli import main
 from features.datasets.annotations.video_lists import ListedVideo
 from features.errors import ConfigError, DatasetError
-from features.forensics._ground_truth import ground_truth_from_file
-from features.forensics._video_names import base_video_name, match_video_names, read_listed_videos, with_known_names
 from features.forensics.audit_files import read_values
+from features.forensics.ground_truth import ground_truth_from_file
 from features.forensics.score_layout import split_row
+from features.forensics.video_names import base_video_name, match_video_names, read_listed_videos, with_known_names
 from tests.support.lab import write_video
 
 VALUES = {"a/1": [0.0, 0.5], "b": [1.0]}

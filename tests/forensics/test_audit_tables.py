@@ -10,10 +10,10 @@ import numpy as np
 import pytest
 
 from features.datasets.files import write_array
-from features.datasets.folder import Folder
+from features.datasets.folder.dataset import Folder
 from features.errors import DatasetError
-from features.forensics._ground_truth import ground_truth_from_dataset, ground_truth_from_file
 from features.forensics.audit_files import read_values
+from features.forensics.ground_truth import ground_truth_from_dataset, ground_truth_from_file
 from tests.datasets import layouts
 from tests.forensics.results import auc, run_audit
 

@@ -32,7 +32,7 @@ def store(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Store:
         put(store, key(number), values, [f"train/{name}"])
     sources = {f"train/{name}": key(number + 100) for number, name in enumerate(CLIPS, 1)}
     clips = {key(number + 100): key(number) for number in range(1, 4)}
-    store.write_root("mine", Manifest("mine", "user", "/p", 0.0, {"sht": sources}, {"sht": {"clips": clips}}, {}))
+    store.write_manifest("mine", Manifest("mine", "user", "/p", 0.0, {"sht": sources}, {"sht": {"clips": clips}}, {}))
     return store
 
 
@@ -101,7 +101,7 @@ def test_secondary_differences_are_summarised_over_videos(store: Store, tmp_path
 def test_subfolder_is_compared_and_duplicate_names_are_rejected(store: Store, files: Path, features: Run) -> None:
     assert features("diff", "sht/train/clips", files) == features("diff", "sht/clips", files)
     sources = {f"{split}/01_001": key(101 + number) for number, split in enumerate(("train", "test"))}
-    store.write_root(
+    store.write_manifest(
         "twice",
         Manifest(
             "twice", "user", "/p", 0.0, {"two": sources}, {"two": {"clips": {key(101): key(1), key(102): key(2)}}}, {}
@@ -117,7 +117,7 @@ def test_dataset_name_may_end_with_its_video_name(store: Store, files: Path, fea
     root = Manifest(
         "one", "user", "/p", 0.0, {"set01_001": {"01_001": key(101)}}, {"set01_001": {"clips": {key(101): key(1)}}}, {}
     )
-    store.write_root("one", root)
+    store.write_manifest("one", root)
     assert features("diff", "set01_001/clips", files / "01_001_i3d.npy")[0] == 0
     assert features("diff", "set01_001/01_001/clips", key(1)[:8])[0] == 0
 
@@ -125,7 +125,7 @@ def test_dataset_name_may_end_with_its_video_name(store: Store, files: Path, fea
 def test_video_without_clips_is_reported_and_skipped(store: Store, files: Path, features: Run) -> None:
     sources = {f"train/{name}": key(number + 100) for number, name in enumerate(CLIPS, 1)}
     clips = {key(101): key(1), key(103): key(3)}
-    store.write_root("mine", Manifest("mine", "user", "/p", 0.0, {"sht": sources}, {"sht": {"clips": clips}}, {}))
+    store.write_manifest("mine", Manifest("mine", "user", "/p", 0.0, {"sht": sources}, {"sht": {"clips": clips}}, {}))
     code, out, _ = features("diff", "sht/clips", files)
     assert (
         code == 1

@@ -7,10 +7,10 @@ import numpy as np
 import pytest
 
 from features.datasets.annotations.folder_labels import LabelFile, read_intervals
-from features.datasets.folder import Folder
+from features.datasets.folder.dataset import Folder
 from features.errors import DatasetError
-from features.forensics._video_names import match_video_names
 from features.forensics.audit_files import read_values
+from features.forensics.video_names import match_video_names
 from tests.forensics.results import auc
 
 ROWS = [("a", 0, 199, 0.1, 0), ("a", 200, 259, 0.9, 1), ("a", 260, 269, 0.95, 0)]

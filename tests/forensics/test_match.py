@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from features.extract.clips.network import WEIGHTS_FIELDS
+from features.extract.clips.networks.base import WEIGHTS_FIELDS
 from features.extract.clips.presets import PRESETS
 from features.extract.clips.segments import l2_normalise, linspace_bounds, segment_means
 from features.extract.feature import Machine

@@ -11,8 +11,8 @@ import torch
 from PIL import Image
 
 from features.extract.clips import recipe
-from features.extract.clips._preprocessing.streams import quantise_flow
-from features.extract.clips.view import FlowView
+from features.extract.clips.preprocessing.streams import quantise_flow
+from features.extract.clips.preprocessing.view import FlowView
 from features.extract.feature import Machine
 from features.extract.flow.backend import flow_geometry
 from features.extract.flow.dis import DisBackend, DisRecipe

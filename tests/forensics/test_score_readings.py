@@ -5,9 +5,9 @@ import pytest
 
 from features.datasets.annotations.video_lists import ListedVideo
 from features.errors import ConfigError, DatasetError
-from features.forensics._option_names import CONFIG_KEYS
-from features.forensics._score_readings import GivenScores, best_reading
-from features.forensics._video_names import match_video_names
+from features.forensics.option_names import CONFIG_KEYS
+from features.forensics.score_readings import GivenScores, best_reading
+from features.forensics.video_names import match_video_names
 
 AT_25_FPS = {"a": np.arange(75) * 6 // 5}  # of 90 frames
 ORDER = [ListedVideo("a"), ListedVideo("b")]

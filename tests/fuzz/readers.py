@@ -27,21 +27,21 @@ from features.datasets.precomputed.boxes import read_box_file
 from features.extract.adapters.huggingface import read_class_names
 from features.extract.boxes.imported import read_clip_boxes
 from features.extract.boxes.onnx_graph import was_misread
-from features.extract.clips._networks.resnet3d_weights import read_parameters
+from features.extract.clips.networks.resnet3d_weights import read_parameters
 from features.extract.feature import Machine
 from features.extract.flow.imported import ImportedFlowBackend, ImportedFlowRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.pretrained.weights import find_weights, load_state_dict, weights_path
 from features.extract.runtime.onnx_session import open_session, read_custom_header
-from features.forensics._video_names import read_listed_videos
 from features.forensics.audit_files import read_values
 from features.forensics.clip_files import read_frame_counts
-from features.models.lbrspr._pretrained.errors import read_training_errors
-from features.models.lbrspr._pretrained.networks import read_state_dicts
+from features.forensics.video_names import read_listed_videos
+from features.models.lbrspr.pretrained.errors import read_training_errors
+from features.models.lbrspr.pretrained.networks import read_state_dicts
 from features.models.stgnf.weights import read_checkpoint
 from features.recipe import Context, Weights
 from features.registry import find, names
-from features.video._image_folders.image_rate import stated_rate
+from features.video.image_folders.image_rate import stated_rate
 from features.video.reading import make_index
 from tests.datasets import layouts, posed_layouts, weak_layouts
 from tests.datasets.clip_formats.samples import clips, table

@@ -5,7 +5,7 @@ from collections import Counter
 
 import pytest
 
-from features.datasets._folder import frame_labels
+from features.datasets.folder import frame_labels
 from features.errors import _BEFORE_CHOICES, LONGEST, ConfigErrors
 from features.registry import BUILTIN
 from tests.fuzz.readers import DATASETS, readers

@@ -20,7 +20,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
-from features.utils.timeout import ProcessTimeout
+from features.utils.process.timeout import ProcessTimeout
 
 SILENCE, START = 60.0, 300.0
 MAX_SECONDS, MAX_MEMORY = 10, 2 << 30

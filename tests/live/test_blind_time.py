@@ -6,9 +6,8 @@ from types import SimpleNamespace
 import pytest
 
 from features.live import watcher
-from features.video import stream
-from features.video._live import backlog
-from features.video._live.backlog import Backlog
+from features.video.live import backlog, stream
+from features.video.live.backlog import Backlog
 from tests.support.commands import commands
 from tests.support.lab import Lab
 from tests.support.stream_server import numbered_stream, serve

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from features.pipeline._commands import launcher
+from features.pipeline.commands import launcher
 from tests.support.commands import commands
 from tests.support.in_process import in_this_process
 from tests.support.stream_server import numbered_stream
@@ -43,7 +43,7 @@ MODEL = ("--model", "own.yaml", "--cores", "1")
 def features(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
-    monkeypatch.setattr("features.video.stream.WAIT_SECONDS", 1.0)
+    monkeypatch.setattr("features.video.live.stream.WAIT_SECONDS", 1.0)
     for first, folder in enumerate(["videos/train", "videos/test", "new"]):
         (tmp_path / folder).mkdir(parents=True)
         (tmp_path / folder / f"{first}.ts").write_bytes(numbered_stream(range(first, 30)))

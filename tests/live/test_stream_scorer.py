@@ -9,17 +9,17 @@ import numpy as np
 import pytest
 
 import features as package
-from features.config.trained import load_trained_stages
-from features.evaluate.alarms import AlarmDetector
+from features.config.trained.loading import load_trained_stages
+from features.evaluate.events.alarms import AlarmDetector
 from features.evaluate.scores import Scores
 from features.extract.feature import Machine
 from features.live.chunks import read_chunks
 from features.live.scorer import LiveScorer
 from features.live.stream_scorer import ViewStatus, stream_scorer
 from features.models.unusual.scorer import TimelineScorer
-from features.pipeline._commands import launcher
+from features.pipeline.commands import launcher
 from features.store.library import Library
-from features.video import stream
+from features.video.live import stream
 from tests.support.commands import commands
 from tests.support.in_process import in_this_process
 

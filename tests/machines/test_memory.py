@@ -13,7 +13,7 @@ import pytest
 
 from features.errors import SourceError, Transient
 from features.extract.pretrained import torch_check
-from features.utils.subprocess_reader import read_in_subprocess
+from features.utils.readers.subprocess_reader import read_in_subprocess
 from features.video.decoder import DecoderLimits, stop_idle_decoders
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling

@@ -15,7 +15,7 @@ import yaml
 
 import features
 from features.extract.flow.raft_network import Raft
-from features.pipeline._state.receipts import read_receipts
+from features.pipeline.state.receipts import read_receipts
 from tests.support.lab import Lab
 from tests.support.paths import PROJECT
 

@@ -11,7 +11,7 @@ import numpy as np
 import torch
 from torch.optim.optimizer import register_optimizer_step_pre_hook
 
-from features.models._progress import listening
+from features.models.progress import reporting_to
 from tests.models.training import CPU
 
 
@@ -35,7 +35,7 @@ class RecordedTraining:
         self.replayed = 0
         with (
             register_optimizer_step_pre_hook(self._record),
-            listening(Mock(side_effect=self.fractions.append, show=self.values.append)),
+            reporting_to(Mock(side_effect=self.fractions.append, show=self.values.append)),
             store.create("model", "a" * 64, recipe=recipe, inputs={}) as out,
         ):
             recipe.load(CPU).train(videos, out, folder, self.log.append)

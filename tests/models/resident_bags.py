@@ -12,8 +12,8 @@ import torch
 
 from features.extract.feature import Machine
 from features.models import training
-from features.models._batches import resident
 from features.models.arnet.recipe import ArNetRecipe
+from features.models.batches import resident
 from features.models.rtfm.recipe import RtfmRecipe
 from tests.models.bags import balanced_videos
 from tests.models.training import Stop, assert_equal, train

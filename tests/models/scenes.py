@@ -7,7 +7,7 @@ import numpy as np
 from features.extract.cells.recipe import COLUMNS, STEPS_PER_UNIT
 from features.models.base import Features, FrameTruth
 from features.recipe import Recipe
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.store import Store
 
 ROWS, COLUMNS_OF_CELLS, FRAMES, CHANNELS = 6, 8, 24, 4

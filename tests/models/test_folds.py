@@ -18,7 +18,7 @@ from features.models.folds import FoldsRecipe, split_into_folds
 from features.models.scores import ScoresWriter
 from features.models.stgnf.recipe import StgnfRecipe
 from features.registry import find
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.store import Store
 from tests.models.bags import balanced_videos

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from features.config.schema import load_config
-from features.pipeline._planning.planner import make_plan
+from features.pipeline.planning.planner import make_plan
 from tests.support.lab import do_all
 from tests.support.paths import PROJECT
 from tests.support.runs_output import table

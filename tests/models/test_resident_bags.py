@@ -9,11 +9,11 @@ import torch
 
 from features.datasets.base import ABNORMAL, NORMAL, Annotation
 from features.extract.feature import Machine
-from features.models._batches.resident import ResidentRows
-from features.models._progress import listening
 from features.models.arnet.recipe import ArNetRecipe
 from features.models.arnet.sampling import ArNetSampler
 from features.models.bags import Bags
+from features.models.batches.resident import ResidentRows
+from features.models.progress import reporting_to
 from features.models.rtfm.recipe import RtfmRecipe
 from tests.compare_devices import DEVICE_VARIABLE
 from tests.models.bags import clips_video
@@ -74,7 +74,7 @@ def test_arnets_row_numbers_select_its_batch():
     sampler = ArNetSampler(bags, ArNetRecipe(sample_size=2, max_seqlen=7, seed=3))
     with_zeros = np.pad(ROWS, ((0, 1), (0, 0)))
     for step in range(10):
-        rows, lengths, abnormal = sampler._batch_rows(step)
+        rows, lengths, abnormal = sampler.batch_rows(step)
         batch = sampler.batch(step)
         np.testing.assert_equal((with_zeros[rows], lengths, abnormal), (batch.clips, batch.lengths, batch.abnormal))
 
@@ -89,6 +89,6 @@ def test_arnets_row_numbers_select_its_batch():
 def test_bytes_sent_per_step(recipe, rows, other_bytes, free, row_bytes, store, tmp_path):
     videos = [clips_video(store, str(n), 299 + n, range(n % 2)) for n in range(4)]
     copied = []
-    with gpu(free) as device, listening(lambda fraction: copied.append(device.copied)):
+    with gpu(free) as device, reporting_to(lambda fraction: copied.append(device.copied)):
         train(store, "a", recipe, videos, tmp_path / "resume", machine=GPU)
     assert np.diff(copied[1:]).tolist() == [rows * row_bytes + other_bytes] * 2

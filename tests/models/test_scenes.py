@@ -9,7 +9,7 @@ import torch
 from sklearn.ensemble import HistGradientBoostingClassifier
 
 from features.errors import DatasetError
-from features.evaluate.cells import ScoreMaps
+from features.evaluate.metrics.cells import ScoreMaps
 from features.evaluate.scores import Scores
 from features.extract.cells.grid import pool_to_cells
 from features.models import cells as boosting

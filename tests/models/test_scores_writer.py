@@ -8,9 +8,9 @@ import pytest
 from features.errors import UserCodeError
 from features.evaluate.scores import Scores
 from features.extract.frames.recipe import FramesRecipe
-from features.models._user_model.scores import FrameScores, UserScoresWriter
 from features.models.base import Features
 from features.models.scores import ConcatScoresWriter, ScoresWriter
+from features.models.user_model.scores import FrameScores, UserScoresWriter
 
 KEY = "c" * 64
 FRAMES = 3
@@ -96,7 +96,7 @@ def test_objects_are_stored_by_frame_with_all_their_arrays(store):
 
 
 def test_objects_that_an_old_release_stored_in_any_order_are_read_by_frame(store, monkeypatch):
-    monkeypatch.setattr("features.models.scores._frame_order", lambda objects: slice(None))
+    monkeypatch.setattr("features.models.scores.frame_order", lambda objects: slice(None))
     videos = {"first": random_video(1), "second": random_video(2)}
     with create(store) as out:
         write(out, videos)

@@ -17,7 +17,7 @@ from features.extract.pretrained.weights import find_weights
 from features.models.base import Features
 from features.models.sentences import DIRECTIONS, SentencesRecipe, mean_text_embeddings, moving_average
 from features.recipe import Context
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import Artifact
 from features.store.store import Store
 from tests.models.bags import write_clips

@@ -10,7 +10,7 @@ import pytest
 import features
 from features.config.resolve import resolve
 from features.config.schema import load_config
-from features.pipeline._commands import launcher
+from features.pipeline.commands import launcher
 from tests.slurm.cluster import wait_for
 from tests.support import top_k
 from tests.support.in_process import in_this_process

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from features.config.files.yaml_loader import parse_key_values
 from features.config.schema import load_config
-from features.config.yaml_loader import parse_key_values
 from features.installation import find_config_file
 from tests.papers.downloads import dataset_of, deliver
 from tests.papers.trees import write_tree

@@ -6,10 +6,10 @@ from functools import partial
 
 import numpy as np
 
+from features.config.files.yaml_loader import parse_key_values
 from features.config.schema import load_config
-from features.config.yaml_loader import parse_key_values
 from features.installation import find_config_file
-from features.pipeline._planning.run_loader import open_dataset
+from features.pipeline.planning.run_loader import open_dataset
 from tests.datasets import posed_layouts
 from tests.datasets.weak_layouts import features, lines
 from tests.papers import trees

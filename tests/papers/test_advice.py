@@ -12,11 +12,11 @@ from features.config.schema import load_config, read_config
 from features.extract.clips.presets import NETWORK_PRESETS, PRESETS
 from features.extract.pretrained.weights import allow_missing_weights
 from features.installation import config_names, find_config_file
-from features.pipeline._planning.inspection import inspect_run
-from features.pipeline._planning.run_loader import open_dataset
-from features.pipeline.estimates import _advice
+from features.pipeline.estimates import advice as _advice
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.steps import StepsEstimate
+from features.pipeline.planning.inspection import inspect_run
+from features.pipeline.planning.run_loader import open_dataset
 from features.registry import names
 
 pytestmark = pytest.mark.integration

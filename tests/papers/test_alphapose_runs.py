@@ -9,12 +9,12 @@ import pytest
 from features.extract.feature import Machine
 from features.extract.poses.alphapose import CFG, CHECKPOINT, PROGRAM
 from features.extract.runtime import devices
-from features.pipeline._commands import launcher
-from features.pipeline._jobs.job import Job
-from features.pipeline._planning.planner import make_plan
-from features.pipeline._state.receipts import write_receipt
-from features.pipeline.steps import extract_video
+from features.pipeline.commands import launcher
+from features.pipeline.jobs.job import Job
+from features.pipeline.planning.planner import make_plan
+from features.pipeline.state.receipts import write_receipt
 from features.pipeline.steps.extract import ExtractionJob
+from features.pipeline.steps.extraction import video as extract_video
 from tests.datasets.weak_layouts import lines
 from tests.papers.trees import write_tree
 from tests.support.commands import commands
@@ -63,6 +63,6 @@ def test_the_job_leaves_the_gpu_to_alphapose(configured, monkeypatch):
     plan = make_plan(configured("stgnf-alphapose", "avenue", features={"poses": poses}, models=[]), 1, "a.yaml")
     tested = []
     monkeypatch.setattr(devices, "_select_device", lambda device: "cuda:0")
-    monkeypatch.setattr(devices, "_test_device", pytest.fail)
-    monkeypatch.setattr(devices, "_test_in_subprocess", tested.append)
+    monkeypatch.setattr(devices, "test_device", pytest.fail)
+    monkeypatch.setattr(devices, "test_in_subprocess", tested.append)
     assert [extract_video.Extraction(plan.config, plan.stages, "poses", 1).machine.device] == tested == ["cuda:0"]

@@ -12,15 +12,15 @@ import pytest
 import yaml
 
 import features as api
+from features.config.files.yaml_loader import parse_key_values
 from features.config.schema import load_config
-from features.config.yaml_loader import parse_key_values
 from features.evaluate.evaluation import Evaluation
-from features.extract._costs import DETECTION_SECONDS
+from features.extract.costs import DETECTION_SECONDS
 from features.installation import find_config_file
-from features.pipeline._commands import launcher
-from features.pipeline._planning.inspection import inspect_run
-from features.pipeline._planning.planner import make_plan
-from features.pipeline._planning.run_loader import open_dataset
+from features.pipeline.commands import launcher
+from features.pipeline.planning.inspection import inspect_run
+from features.pipeline.planning.planner import make_plan
+from features.pipeline.planning.run_loader import open_dataset
 from tests.papers.trees import TREES, write_tree
 from tests.support.commands import commands
 from tests.support.in_process import in_this_process

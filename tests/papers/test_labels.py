@@ -8,11 +8,11 @@ import pytest
 from features.cli.plan import format_plan
 from features.datasets.base import ABNORMAL, NORMAL, Annotation
 from features.errors import DatasetError
-from features.pipeline._planning.inspection import inspect_run
-from features.pipeline._planning.planner import make_plan
-from features.pipeline._planning.run_loader import open_dataset, open_run
-from features.pipeline._state.sources import index_video, scan_cache_for
-from features.pipeline.checks import _label_lengths
+from features.pipeline.checks import label_lengths
+from features.pipeline.planning.inspection import inspect_run
+from features.pipeline.planning.planner import make_plan
+from features.pipeline.planning.run_loader import open_dataset, open_run
+from features.pipeline.state.dataset.sources import index_video, scan_cache_for
 from features.video.header import VideoHeader
 from tests.datasets.layouts import intervals
 from tests.datasets.weak_layouts import by_id, feature_file, lines
@@ -102,7 +102,7 @@ def test_an_interval_after_the_end_stops_a_run_before_its_index(configured, tmp_
 def test_neither_a_wrong_header_nor_an_unreadable_video_stops_a_run(configured, tmp_path, monkeypatch):
     config = configured("lad", "lad2000", tmp_path, features=CLIPS)
     next(config.root.rglob("v_Fire_a_*")).write_bytes(b"not a video")
-    monkeypatch.setattr(_label_lengths, "read_header", lambda _: VideoHeader(99, 32, 32, 25.0, "mpeg4"))
+    monkeypatch.setattr(label_lengths, "read_header", lambda _: VideoHeader(99, 32, 32, 25.0, "mpeg4"))
     assert make_plan(config, 1).batches["clips"]
 
 

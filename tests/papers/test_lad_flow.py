@@ -5,7 +5,7 @@ import pytest
 
 from features.config.resolve import resolve
 from features.config.schema import load_config, read_config
-from features.extract.clips._preprocessing.streams import FlowStream
+from features.extract.clips.preprocessing.streams import FlowStream
 from features.extract.feature import Machine
 from features.extract.pretrained.weights import allow_missing_weights
 from features.installation import find_config_file

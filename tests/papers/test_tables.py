@@ -6,11 +6,11 @@ from pathlib import Path
 import pytest
 
 from features.config.schema import load_config
-from features.evaluate._caveats import is_fair
+from features.evaluate.caveats import is_fair
 from features.installation import find_config_file
-from features.pipeline._planning.planner import make_plan
-from features.report._results.earlier_caveats import with_folds
-from features.report._results.networks import Component, describe_differences
+from features.pipeline.planning.planner import make_plan
+from features.report.results.caveats.earlier import with_folds
+from features.report.results.networks import Component, describe_differences
 from tests.report.sample import sample
 from tests.support.commands import commands
 from tests.support.lab import do_all

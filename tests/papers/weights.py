@@ -12,7 +12,7 @@ from features.extract.adapters.openmmlab_network import _remove_init_cfg, _scope
 from features.extract.adapters.timm_models import import_timm
 from features.extract.boxes.detectors import DETECTORS
 from features.extract.boxes.presets import YOLOV3, YOLOV3_320
-from features.extract.clips._networks.inception import InceptionI3d
+from features.extract.clips.networks.inception import InceptionI3d
 from features.extract.flow.flownet2_network import FlowNet2
 from features.extract.poses.alphapose import CFG, CHECKPOINT, PROGRAM
 from features.extract.poses.presets import PRESETS

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from bench._support.machine import shared
+from bench.support.machine import shared
 
 COMMANDS = [
     *("acceptance", "intervals", "events", "scale", "summary", "summary lbrspr", "unusual avenue"),

@@ -9,8 +9,8 @@ import numpy as np
 import pytest
 
 from bench import middlebury, mot17
-from bench._support import replay
-from bench._support.quality import require_evaluator
+from bench.support import replay
+from bench.support.quality import require_evaluator
 from features.config.resolve import resolve
 from features.config.schema import read_config, read_config_keys
 from features.extract.pretrained.weights import allow_missing_weights

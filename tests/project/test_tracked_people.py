@@ -118,7 +118,7 @@ def test_a_users_config_is_counted_but_not_saved(project: Path, monkeypatch: pyt
 def test_the_low_rate_repeats_no_frame(project: Path, frames: str, source_fps: int, expected: int) -> None:
     keys = tracked_people.read_keys("my.yaml", [f"frames={frames}"])
     _, stages = tracked_people.resolve_tracks(tracked_people.limit_rate(keys, source_fps, 10))
-    assert stages.sampling._nominal_rate(source_fps) == expected
+    assert stages.sampling.nominal_rate(source_fps) == expected
 
 
 def test_world_coordinates_are_not_read_as_classes(tmp_path: Path) -> None:

@@ -5,7 +5,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from bench._support.tracking_metrics import TrackingCounts, Trajectories, count_tracking_errors
+from bench.support.tracking_metrics import TrackingCounts, Trajectories, count_tracking_errors
 from features.utils.iou import box_iou
 
 PLACES = {"a": 0, "b": 100, "c": 200, "nowhere": 300}

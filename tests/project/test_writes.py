@@ -1,7 +1,7 @@
 """Libraries write only through a file object of ours, because many of them drop the errors of a full disk.
 
-`features/utils/_output_files.py` has the safe ways. FFmpeg and `torch.save` keep their paths, since they check each
-write, and so does Python's own library.
+`features/utils/files/output_files.py` has the safe ways. FFmpeg and `torch.save` keep their paths, since they check
+each write, and so does Python's own library.
 """
 
 import ast
@@ -35,10 +35,10 @@ HAVE_SAVE_METHODS = {"PIL", "fontTools", "rerun"}
 # The functions that make such a call safe.
 EXCEPTIONS = [
     "exchange/view/rerun_viewer.py: _viewing",  # a pipe to the viewer, which stores nothing
-    "store/_formats/hdf5.py: open_hdf5",  # its callers are checked
-    "store/_formats/hdf5.py: __init__",  # through `_SafeFile`
-    "store/_formats/hdf5.py: _compressed_size",  # in memory
-    "utils/_output_files.py: map_temporary_array",
+    "store/formats/hdf5.py: open_hdf5",  # its callers are checked
+    "store/formats/hdf5.py: __init__",  # through `_SafeFile`
+    "store/formats/hdf5.py: _compressed_size",  # in memory
+    "utils/files/output_files.py: map_temporary_array",
 ]
 
 
@@ -133,7 +133,7 @@ def test_no_library_gets_a_path_or_a_descriptor_to_write_to():
         "np.lib.format.open_memmap(path, mode='w+')",
         "import cv2; cv2.imwrite(path, a)",
         "import h5py; h5py.File(path, 'w')",
-        "from features.store._formats.hdf5 import open_hdf5; open_hdf5(path, mode)",
+        "from features.store.formats.hdf5 import open_hdf5; open_hdf5(path, mode)",
         "import io, joblib; joblib.dump(a, io.FileIO(path, 'w'))",
         "from PIL import Image; Image.fromarray(a).save(path, 'JPEG')",
         "figure.savefig(path)",

@@ -7,7 +7,7 @@ import av
 import numpy as np
 import pytest
 
-from features.video import stream
+from features.video.live import stream
 from tests.releases.samples import RELEASES, install_sample
 
 pytestmark = pytest.mark.integration

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from features.pipeline._commands import launcher
+from features.pipeline.commands import launcher
 from tests.releases.keep import EXPORT_COMMAND, EXTRACT_COMMAND
 from tests.releases.samples import computed, install_sample, release_samples
 from tests.support.in_process import in_this_process

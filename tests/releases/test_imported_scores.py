@@ -8,7 +8,7 @@ import pytest
 from sklearn.metrics import roc_auc_score
 
 import features as package
-from features.pipeline._commands import launcher
+from features.pipeline.commands import launcher
 from tests.releases.samples import install_sample, release_samples
 from tests.support.in_process import in_this_process
 

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 import features as package
-from features.store._inspection.verify import verify_artifact
+from features.store.inspection.verify import verify_artifact
 from features.store.store import Store
 from tests.releases.keep import TABLE_STORES, TABLES_CONFIG
 from tests.releases.samples import install_sample, release_samples

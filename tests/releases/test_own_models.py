@@ -7,7 +7,7 @@ import pytest
 
 import features
 from features.config.stages import unfreeze_recipe
-from features.extract.clips._function import FunctionRecipe
+from features.extract.clips.function import FunctionRecipe
 from tests.releases.keep import OWN_CONFIG
 from tests.releases.samples import install_sample, release_samples
 from tests.support.lab import Lab, computed, write_video

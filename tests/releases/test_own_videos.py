@@ -9,8 +9,8 @@ import yaml
 import features as package
 from features.config import defaults
 from features.models.attributes.recipe import AttributesRecipe
-from features.pipeline._commands import launcher
-from features.video import stream
+from features.pipeline.commands import launcher
+from features.video.live import stream
 from tests.releases.keep import LOBBY_FEATURES
 from tests.releases.samples import computed, install_sample, release_samples
 from tests.support.commands import Run

@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 import features as package
-from features.config.trained import find_training_manifest
+from features.config.trained.loading import find_training_manifest
 from features.errors import NotStored
 from features.store.store import Store
 from tests.releases.samples import release_samples

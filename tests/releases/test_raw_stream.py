@@ -9,10 +9,10 @@ import pytest
 
 import features as package
 from features.datasets.base import Video
-from features.exchange.export._frames import decodable_frames
-from features.pipeline._commands import launcher
-from features.pipeline._state.receipts import read_receipts
-from features.video._scan_cache.signature import signature_of
+from features.exchange.export.frames import decodable_frames
+from features.pipeline.commands import launcher
+from features.pipeline.state.receipts import read_receipts
+from features.video.scan_cache.signature import signature_of
 from features.video.source import source_digest
 from tests.releases.samples import install_sample, release_samples
 from tests.support.in_process import in_this_process

@@ -6,7 +6,7 @@ import pytest
 
 import features
 from features.cli import main
-from features.store._run_times import record_run_time
+from features.store.runs.times import record_run_time
 from tests.releases.samples import install_sample, release_samples
 from tests.support.commands import commands
 

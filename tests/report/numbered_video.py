@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from features.cli import main
-from features.pipeline._commands import launcher
+from features.pipeline.commands import launcher
 from tests.support.in_process import in_this_process
 
 FRAMES, FPS, LEVELS_PER_FRAME = 40, 10, 6

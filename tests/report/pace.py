@@ -6,12 +6,12 @@ from typing import Any, ClassVar
 
 import numpy as np
 
-from features.evaluate.baselines import body_centres
+from features.evaluate.baselines.catalogue import body_centres
 from features.extract.feature import Machine
 from features.extract.poses.table import read_people
 from features.models.base import Features, Model, ModelRecipe
 from features.models.scores import ScoresWriter
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 
 

@@ -15,8 +15,8 @@ from sklearn.metrics import average_precision_score, roc_auc_score, roc_curve
 
 from features.datasets.people import People, make_people
 from features.evaluate.evaluation import Evaluation, LocalisationResult, ProtocolInfo, ResultRow, ThresholdResult
-from features.evaluate.events import DescribedEvent
-from features.evaluate.metrics import MetricValue
+from features.evaluate.events.ranking import DescribedEvent
+from features.evaluate.metrics.frame_level import MetricValue
 from features.evaluate.scores import AlarmThreshold
 from features.models.events import find_events, median_smooth
 from features.report.data import (

@@ -10,10 +10,10 @@ from features.extract.frames.recipe import FramesRecipe
 from features.models.scores import ScoresWriter
 from features.recipe import Context
 from features.report.view import write_clip
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
+from features.store.arrays.table import TableWriter
 from features.store.manifest import new_manifest
 from features.store.store import Store
-from features.store.table import TableWriter
 from features.video.reading import make_index
 
 FRAMES, FPS, HEIGHT, WIDTH = 50, 25, 96, 128
@@ -48,7 +48,7 @@ def make_scored(folder: Path) -> Path:
     features = {"boxes": {source: "b" * 64}, "flow": {source: "f" * 64}}
     models = {"square/early": "1" * 64, "square/late": "2" * 64}
     root = new_manifest(folder, {"square": {"walk": source}}, {"square": features}, {"scores": models})
-    store.write_root(root.project, root)
+    store.write_manifest(root.project, root)
     return folder
 
 

@@ -3,8 +3,6 @@
 import numpy as np
 import pytest
 
-from features.report._media.overlays import DEFAULT_COLOUR, HIGHLIGHT_COLOUR
-from features.report._media.text import Pen
 from features.report.annotate import (
     PANEL_COLOUR,
     TARGET_SHORT_SIDE,
@@ -15,6 +13,8 @@ from features.report.annotate import (
 )
 from features.report.colours import GREY
 from features.report.frame_info import FrameDetection, FrameInfo, ScoreCurve
+from features.report.media.overlays import DEFAULT_COLOUR, HIGHLIGHT_COLOUR
+from features.report.media.text import Pen
 from tests.report.sample import walkers
 
 FRAME = np.full((480, 640, 3), 90, np.uint8)

@@ -15,15 +15,15 @@ from features.extract.flow.dis import DisRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.poses.recipe import PosesRecipe
 from features.extract.poses.table import PosesWriter, people_to_rows
-from features.pipeline._state.sources import recording_index
+from features.pipeline.state.dataset.sources import recording_index
 from features.recipe import Context
-from features.report._media.footage import BLANK_COLOUR
 from features.report.colours import ID_COLOURS, score_range
+from features.report.media.footage import BLANK_COLOUR
 from features.report.view import apply_layers, box_label, clip_flow_limit, draw_cubes, flow_layer, write_clip
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
+from features.store.arrays.table import TableWriter
 from features.store.manifest import new_manifest
 from features.store.store import Store
-from features.store.table import TableWriter
 from features.video.reading import make_index
 from features.video.source import source_digest
 from tests.report.sample import walkers
@@ -51,7 +51,7 @@ def place(tmp_path_factory):
             fill[kind](out)
     features = {kind: {index.digest: key} for kind, key in KEYS.items()}
     root = new_manifest(folder, {"square": {"test/walk": index.digest}}, {"square": features}, {})
-    store.write_root(root.project, root)
+    store.write_manifest(root.project, root)
     return folder
 
 
@@ -148,7 +148,7 @@ def test_video_without_pixels_is_drawn_on_a_blank_background(tmp_path, monkeypat
             writer.frame(people_to_rows(walkers(2)), np.array([3, 4]))
         writer.close()
     root = new_manifest(tmp_path, {"square": {"walk": source}}, {"square": {"poses": {source: "a" * 64}}}, {})
-    store.write_root(root.project, root)
+    store.write_manifest(root.project, root)
     video = Video("walk", published, "test", recording=recording)
     monkeypatch.setattr(stores, "find_source_video", lambda *_: video)
     words = ["view", "square/walk", "--store", str(store.path), "--frames", "0:1", "--out", str(tmp_path / "out.png")]
@@ -182,7 +182,7 @@ def test_missing_or_ambiguous_model_is_an_error(tmp_path, capsys, place, named, 
         PosesWriter(out).close()
     features = {"square": {"poses": {"e" * 64: "d" * 64}}}
     root = new_manifest(tmp_path, {"square": {"walk": "e" * 64}}, features, {"scores": named})
-    store.write_root(root.project, root)
+    store.write_manifest(root.project, root)
     assert main(["view", "square/walk", "--store", str(store.path), "--kind", "scores"]) == 2
     assert message in capsys.readouterr().err
 

@@ -81,7 +81,7 @@ def add(tmp_path, monkeypatch):
         root = Manifest("mine", "user", "/p", number, {dataset: {}}, {}, named, f"{number}.yaml", frozen=frozen)
         root = replace(root, asked=config.asked, facts={dataset: json.dumps(dict.fromkeys(videos, row))})
         root = replace(root, **(names or {}))
-        store.write_root(root.name, root)
+        store.write_manifest(root.name, root)
 
     return add_run
 
@@ -111,7 +111,7 @@ def test_bold_type_and_the_best_baseline_stay_within_a_label_set(add, runs):
 
 @pytest.mark.integration
 def test_every_output_names_the_labels(add, runs, monkeypatch):
-    monkeypatch.setattr("features.cli.shared._runs_export.FIGURE_FORMATS", ["svg"])
+    monkeypatch.setattr("features.cli.shared.runs_export.FIGURE_FORMATS", ["svg"])
     add(label="first")
     add(label="second", labels=LONGER)
     options = ("--html runs.html --figures plots", "--json", "--latex", "--latex --wide", "--compare first second")

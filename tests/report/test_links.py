@@ -7,14 +7,14 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from features.evaluate.events import DescribedEvent
+from features.evaluate.events.ranking import DescribedEvent
+from features.evaluate.events.timelines import EventPart
 from features.evaluate.scores import AlarmThreshold, Outage
-from features.evaluate.timelines import EventPart
 from features.models.events import AnomalyEvent
-from features.pipeline.steps.previews import _linked_frames
-from features.report._media.footage import Footage
-from features.report.data import CameraDay, OffHoursActivity, Preview, ReportData, ReportVideo, _with_times
-from features.report.event_table import Span, Stretch
+from features.pipeline.steps.reporting.previews import _linked_frames
+from features.report.data import CameraDay, OffHoursActivity, Preview, ReportData, ReportVideo, with_times
+from features.report.events.table import Span, Stretch
+from features.report.media.footage import Footage
 from features.report.page import render_page
 from features.video.index import VideoIndex
 from features.video.sampling import Sampling
@@ -81,5 +81,5 @@ def test_a_gap_that_sampling_hides_is_left_out_of_links_and_previews():
     seconds = numbers / 10 + 15 * (numbers >= 200)  # shorter than ten steps between sampled frames
     index = VideoIndex("", "none", 400, 8, 8, 0, tuple(seconds.tolist()), (), time_base=(1, 10))
     footage = Footage(Path(), index, Sampling("every", 20))
-    video = _with_times(ReportVideo("a", 0, film=VIDEO.film), index, footage.sampled)
+    video = with_times(ReportVideo("a", 0, film=VIDEO.film), index, footage.sampled)
     assert [video.preview_seconds(15), footage.played[15], video.seconds] == pytest.approx([30, 30, 40])

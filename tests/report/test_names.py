@@ -16,7 +16,7 @@ from features.config.schema import read_config
 from features.errors import ConfigError, MissingWeights, SourceError, WeightsError
 from features.extract.boxes.backend import DETECTOR, BoxBackendRecipe
 from features.extract.feature import Machine
-from features.report._media.footage import Footage
+from features.report.media.footage import Footage
 from tests.support.lab import Lab, do_all, write_video
 
 pytestmark = pytest.mark.integration

@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 from markupsafe import escape
 
-from features.report._page_paths import FolderFilter
 from features.report.feature_data import FeatureNode, FeatureSection
 from features.report.page import render_page
-from features.report.runs_page import render_table
+from features.report.page_paths import FolderFilter
+from features.report.runs.page import render_table
 from tests.report.sample import sample
 
 KNOWN = {

@@ -11,14 +11,14 @@ import pytest
 
 from features.config.event_labeler import LABELER_DOWNLOAD_COMMAND
 from features.evaluate.evaluation import Evaluation, ResultRow
-from features.evaluate.events import DescribedEvent
-from features.evaluate.metrics import MetricValue
+from features.evaluate.events.ranking import DescribedEvent
+from features.evaluate.metrics.frame_level import MetricValue
 from features.models.events import AnomalyEvent
 from features.report.data import ReportData, ReportVideo
 from features.report.page import render_page
-from features.report.results import SeedFamily
-from features.report.runs import StoredRun, run_entries
-from features.report.runs_page import render_table
+from features.report.results.tables import SeedFamily
+from features.report.runs.page import render_table
+from features.report.runs.rows import StoredRun, run_entries
 from features.store.manifest import Manifest
 from tests.report import numbered_video
 from tests.report.sample import PREVIEW, sample, with_persons

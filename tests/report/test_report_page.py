@@ -13,10 +13,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from features.evaluate.evaluation import Evaluation
-from features.evaluate.events import DescribedEvent
-from features.evaluate.metrics import MetricValue
+from features.evaluate.events.ranking import DescribedEvent
+from features.evaluate.metrics.frame_level import MetricValue
 from features.models.events import AnomalyEvent
-from features.report._sections.cards import MAX_CARDS
 from features.report.data import (
     PersonTimeline,
     Preview,
@@ -27,6 +26,7 @@ from features.report.data import (
     WorkStats,
 )
 from features.report.page import render_page, write_page
+from features.report.sections.cards import MAX_CARDS
 from tests.report.sample import HOSTILE, metric_values, sample, with_persons
 from tests.support.pages import Page
 

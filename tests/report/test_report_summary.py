@@ -6,13 +6,13 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from features.evaluate.events import DescribedEvent
+from features.evaluate.events.ranking import DescribedEvent
 from features.evaluate.scores import AlarmThreshold
 from features.models.events import AnomalyEvent
 from features.report import summary
-from features.report._results.failures import failure_lines
 from features.report.data import ReportData, ReportVideo, VideoFailure, WorkStats
-from features.utils import formatting
+from features.report.results.failures import failure_lines
+from features.utils.text import formatting
 from tests.report.sample import WORK
 
 EXPECTED = """\

@@ -7,12 +7,12 @@ import pytest
 
 from features.cli import main
 from features.evaluate.evaluation import LocalisationResult
-from features.evaluate.metrics import MetricValue
-from features.pipeline._commands import launcher
-from features.report._screen.content import build_screen
-from features.report._screen.layout import wrap
-from features.report._screen.table import table_lines
+from features.evaluate.metrics.frame_level import MetricValue
+from features.pipeline.commands import launcher
 from features.report.data import VideoFailure, WorkStats
+from features.report.screen.content import build_screen
+from features.report.screen.layout import wrap
+from features.report.screen.table import table_lines
 from tests.report.scored_report import report
 from tests.support.in_process import in_this_process
 from tests.support.lab import write_video

@@ -4,7 +4,6 @@ import numpy as np
 import pytest
 
 from features.datasets.people import make_people
-from features.report._media.text import BLACK, WHITE, Pen, contrast_colour, draw_label
 from features.report.colours import GREY, HEAT_COLOURS, ID_COLOURS, score_colour, score_colour_indices
 from features.report.drawing import (
     MAX_LABELS,
@@ -17,6 +16,7 @@ from features.report.drawing import (
     people_at,
     visible_keypoints,
 )
+from features.report.media.text import BLACK, WHITE, Pen, contrast_colour, draw_label
 from tests.report.sample import walkers
 
 GROUND = np.full((180, 320, 3), 90, np.uint8)

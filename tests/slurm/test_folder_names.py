@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from features.cluster._job_command import escape_for_wrap
-from features.cluster._log_folder import choose_log_folder
+from features.cluster.job_command import escape_for_wrap
+from features.cluster.log_folder import choose_log_folder
 from features.errors import ConfigError
 from tests.support.lab import write_video
 from tests.support.mock_site import install_site

@@ -25,13 +25,13 @@ from snakemake.settings.types import ResourceSettings
 
 import features
 from features.cluster import resources
-from features.cluster._site.sbatch import Sbatch
-from features.cluster._site.stuck_jobs import CONFIRM_SECONDS
 from features.cluster.options import SubmissionOptions
+from features.cluster.site.sbatch import Sbatch
+from features.cluster.site.stuck_jobs import CONFIRM_SECONDS
 from features.cluster.slurm_executor import MAX_POLL_SECONDS
 from features.cluster.slurm_jobs import query_statuses
 from features.extract.flow.raft_network import Raft
-from features.pipeline._state.receipts import read_receipts
+from features.pipeline.state.receipts import read_receipts
 from features.store.store import Store
 from tests.slurm.cluster import (
     BANNER,
@@ -507,7 +507,7 @@ def test_a_poll_fetches_only_the_users_jobs(shared, monkeypatch):
 
     assert {name: count for name, count in requests.items() if "JOB" in name} == {"REQUEST_JOB_USER_INFO": 1}
     assert [statuses[job].state for job in jobs] == ["PENDING", "PENDING"]
-    assert [statuses[job]._has_alternatives for job in jobs] == [False, True]
+    assert [statuses[job].has_alternatives for job in jobs] == [False, True]
 
 
 def in_a_job(run: Run, words: list[str]) -> int:

@@ -10,14 +10,14 @@ import pytest
 
 from features.errors import Damaged
 from features.extract.rows import open_cached
-from features.store._formats.ranges import LocalRanges
-from features.store._formats.zipped import ZipWriter
-from features.store._inspection.verify import verify_artifact
-from features.store._sharing.copying import copy_all
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import read_artifact
+from features.store.formats.ranges import LocalRanges
+from features.store.formats.zipped import ZipWriter
+from features.store.inspection.verify import verify_artifact
+from features.store.lookup.video_metadata import VideoMetadata
+from features.store.sharing.copying import copy_all
 from features.store.store import Store
-from features.store.video_metadata import VideoMetadata
 from tests.support.stored_rows import POSES, stored
 
 ROWS = 3000
@@ -142,4 +142,4 @@ def test_memory_of_each_open_file(tmp_path, monkeypatch, file_format, mebibytes)
 def test_the_timestamps_of_a_window_are_those_of_its_video(ticks):
     video = VideoMetadata("a", "test", "", 50, 8, 8, (1, 30_000), ticks)
     for start in (0, 17, 48):
-        assert np.array_equal(video._seconds_between(start, start + 5), video.seconds[start : start + 5])
+        assert np.array_equal(video.seconds_between(start, start + 5), video.seconds[start : start + 5])

@@ -7,17 +7,17 @@ import numpy as np
 import pytest
 
 from features.errors import Damaged
-from features.extract._chunk_cache import ChunkCache
+from features.extract.chunk_cache import ChunkCache
 from features.extract.cuts import Cuts
 from features.extract.join import LOSSES, join_segments
 from features.extract.poses.table import PosesWriter, read_people
-from features.store._chunks.tables import with_small_chunks
-from features.store._formats.ranges import RemoteRanges
-from features.store.arrays import ArraySpec
+from features.store.arrays.excerpt import ArtifactExcerpt
+from features.store.arrays.specs import ArraySpec
+from features.store.arrays.unpacked import UnpackedArtifact
 from features.store.artifact import Artifact, open_writer, read_artifact
-from features.store.excerpt import ArtifactExcerpt
+from features.store.chunks.tables import with_small_chunks
+from features.store.formats.ranges import RemoteRanges
 from features.store.layout import SUFFIXES
-from features.store.unpacked import UnpackedArtifact
 
 pytestmark = pytest.mark.parametrize("file_format", ["zarr", "hdf5"])
 POSES = np.random.default_rng(0).random((700, 57))

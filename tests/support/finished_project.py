@@ -5,7 +5,7 @@ from pathlib import Path
 
 import yaml
 
-from features.pipeline._state.plan import new_plan_folder
+from features.pipeline.state.plan import new_plan_folder
 from tests.support.in_process import in_this_process
 from tests.support.lab import write_video
 

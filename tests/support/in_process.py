@@ -4,9 +4,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from features.config.schema import load_config
-from features.pipeline._commands import launcher
-from features.pipeline._planning.planner import make_plan
-from features.store.naming import config_name
+from features.pipeline.commands import launcher
+from features.pipeline.planning.planner import make_plan
+from features.store.lookup.naming import config_name
 from tests.support.lab import do_all
 
 

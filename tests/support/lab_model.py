@@ -20,8 +20,8 @@ import features
 from features.cli import main
 from features.config.schema import load_config
 from features.errors import FeaturesError
-from features.pipeline._planning.planner import draft_plan, make_plan
-from features.pipeline._state.receipts import write_receipt
+from features.pipeline.planning.planner import draft_plan, make_plan
+from features.pipeline.state.receipts import write_receipt
 from features.store.library import Library
 from features.store.manifest import project_id
 from features.store.store import Store
@@ -135,7 +135,7 @@ class LabModel:
         try:
             with chdir(self.folder / project):
                 plan = make_plan(load_config(Path(file)), 1, file)
-                for rule in rules or plan._rules:  # all but the report
+                for rule in rules or plan.rules:  # all but the report
                     for batch in plan.batches.get(rule, ()):
                         write_receipt(plan, do(plan, rule, batch.id))
         except FeaturesError as error:
@@ -381,7 +381,7 @@ class LabModel:
             return (self.day - day) * 86400 + time.time() - path.stat().st_ctime > grace
 
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr("features.store._garbage.references._is_old", is_old)
+            patch.setattr("features.store.garbage.references._is_old", is_old)
             return self._command(project, line)
 
     def _paths(self, stores):

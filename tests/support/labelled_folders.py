@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from features.datasets.folder import Folder
+from features.datasets.folder.dataset import Folder
 from tests.datasets import layouts
 
 

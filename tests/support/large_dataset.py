@@ -7,8 +7,8 @@ from pathlib import Path
 import av
 import numpy as np
 
+from features.config.files.yaml_loader import read_yaml
 from features.config.schema import Config, read_config
-from features.config.yaml_loader import read_yaml
 from tests.support.paths import PROJECT
 
 TRAIN_VIDEOS, TEST_VIDEOS, FRAMES = 330, 107, 725

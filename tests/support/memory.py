@@ -12,8 +12,8 @@ import av
 import numpy as np
 import psutil
 
-from features.pipeline._state.plan import Plan
-from features.pipeline._state.receipts import write_receipt
+from features.pipeline.state.plan import Plan
+from features.pipeline.state.receipts import write_receipt
 from features.pipeline.workflow import HUGE_PAGES_ENV
 from tests.support.lab import do
 

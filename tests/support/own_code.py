@@ -6,12 +6,12 @@ import numpy as np
 import pytest
 
 from features.errors import UserCodeError
-from features.pipeline._dry_run.reasons import find_reasons
-from features.pipeline._dry_run.summary import root_causes
-from features.pipeline._notices.code_changes import code_notices
-from features.pipeline._planning.inspection import inspect_run
-from features.pipeline._state.receipts import write_receipt
 from features.pipeline.checks.stale_results import require_current_results
+from features.pipeline.dry_run.reasons import find_reasons
+from features.pipeline.dry_run.summary import root_causes
+from features.pipeline.notices.code_changes import code_notices
+from features.pipeline.planning.inspection import inspect_run
+from features.pipeline.state.receipts import write_receipt
 from tests.support.lab import computed, do, order
 
 IDEA = """

@@ -3,8 +3,8 @@
 from pathlib import Path
 
 from features.models.bags import sort_by_digest
-from features.pipeline._planning.inspection import inspect_run
-from features.pipeline._state.model_inputs import open_features
+from features.pipeline.planning.inspection import inspect_run
+from features.pipeline.state.training.model_inputs import open_features
 from tests.support.own_code import stored
 
 HEAD = """

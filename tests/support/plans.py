@@ -6,7 +6,7 @@ from features.cluster.resources import Resources
 from features.config.resolve import resolve
 from features.config.schema import Config, read_config
 from features.config.stages import Stages
-from features.pipeline._state.plan import Batch, Plan
+from features.pipeline.state.plan import Batch, Plan
 
 NOTHING = Stages({}, ()).frozen()
 ROOM = Resources("cpu", cores=2, feeding=1, gpus=0)

@@ -3,7 +3,7 @@
 import numpy as np
 
 from features.recipe import Recipe
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.store import Store
 
 

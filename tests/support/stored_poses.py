@@ -8,7 +8,7 @@ from features.datasets.people import NO_TRACK_ID, People, make_people
 from features.extract.poses.table import PosesWriter, people_to_rows, write_tracks
 from features.models.base import Features
 from features.recipe import Recipe
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.store import Store
 from tests.support.skeletons import skeletons
 

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from features.utils import system
+from features.utils.process import system
 from tests.support import workers
 
 GB = 1 << 30

@@ -3,10 +3,10 @@
 import threading
 from dataclasses import replace
 
-from features.pipeline._jobs.job import Job
-from features.pipeline._state.receipts import write_receipt
+from features.pipeline.jobs.job import Job
+from features.pipeline.state.receipts import write_receipt
 from features.pipeline.steps.extract import ExtractionJob
-from features.pipeline.steps.worker_pool import process_videos
+from features.pipeline.steps.extraction.worker_pool import process_videos
 from tests.support.lab import do
 from tests.support.segments import contents
 
@@ -28,7 +28,7 @@ def run(job):
     """Run a job and return its store's contents. Whatever the outcome, it must leave no thread and no lease."""
     before = set(threading.enumerate())
     try:
-        process_videos([video.id for video in job.run.videos], job.work_on, job.refuse, job.workers)
+        process_videos([video.id for video in job.run.videos], job.work_on, job.reject, job.workers)
     finally:
         assert set(threading.enumerate()) <= before
         assert not list(job.work.store.path.glob("leases/*"))

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from features.pipeline._commands import launcher
+from features.pipeline.commands import launcher
 from tests.support.commands import commands
 from tests.support.in_process import in_this_process
 from tests.support.lab import write_video

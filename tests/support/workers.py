@@ -6,7 +6,7 @@ from contextlib import suppress
 
 import psutil
 
-from features.utils.system import _cgroup_folders, usable_cores
+from features.utils.process.system import _cgroup_folders, usable_cores
 
 WORKER_BYTES = 3 << 30  # with the processes that its tests start
 RESERVED_BYTES = 3 << 29  # for pytest's main process and the system

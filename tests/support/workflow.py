@@ -10,7 +10,7 @@ from typing import Any
 
 import yaml
 
-from features.pipeline._commands.launcher import _RUN_MODULE
+from features.pipeline.commands.launcher import _RUN_MODULE
 from tests.support.lab import Lab
 
 SNAKEMAKE = (sys.executable, "-c", _RUN_MODULE, "snakemake")  # starts faster than with -m

@@ -4,10 +4,10 @@ from contextlib import contextmanager
 
 import pytest
 
-from bench._support.crowds import PEOPLE, write_skeletons
-from features.extract.poses import _reader, table
+from bench.support.crowds import PEOPLE, write_skeletons
+from features.extract.poses import reader, table
 from features.models.stgnf import model
-from features.report._media import previews
+from features.report.media import previews
 from features.store.artifact import Artifact
 from tests.support.lab import Lab
 
@@ -28,7 +28,7 @@ def test_a_run_never_holds_all_poses_windows_or_clips(tmp_path, monkeypatch):
     lab.run(**CONFIG | {"models": [], "report": "table"})
 
     poses, windows, spans, open_clips = [], [], [], [0]
-    as_people, window_scores, open_preview = _reader._as_people, model.window_scores, previews._open_preview
+    as_people, window_scores, open_preview = reader.as_people, model.window_scores, previews._open_preview
 
     def count_poses(frames, *others):
         poses.append(len(frames))
@@ -46,9 +46,9 @@ def test_a_run_never_holds_all_poses_windows_or_clips(tmp_path, monkeypatch):
             yield writer
         open_clips.append(open_clips[-1] - 1)
 
-    monkeypatch.setattr(_reader, "BATCH_ROWS", 2000)
-    for module in (_reader, table):
-        monkeypatch.setattr(module, "_as_people", count_poses)
+    monkeypatch.setattr(reader, "BATCH_ROWS", 2000)
+    for module in (reader, table):
+        monkeypatch.setattr(module, "as_people", count_poses)
     monkeypatch.delattr(Artifact, "table")  # it reads a whole table
     monkeypatch.setattr(model, "window_scores", count_windows)
     monkeypatch.setattr(previews, "_open_preview", count_clips)

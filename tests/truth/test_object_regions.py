@@ -9,8 +9,8 @@ import pytest
 from scipy import ndimage
 
 import features
-from features.evaluate._object_regions import NOTE, object_regions
 from features.evaluate.evaluation import Evaluation
+from features.evaluate.metrics.object_regions import NOTE, object_regions
 from tests.support.lab import Lab
 
 FRAMES = 30

@@ -10,9 +10,9 @@ import pytest
 
 from features.cli import main
 from features.extract.poses.rtmo import Rtmo
-from features.pipeline._commands import launcher
-from features.report._media.predictions import VideoPredictions
-from features.video import stream
+from features.pipeline.commands import launcher
+from features.report.media.predictions import VideoPredictions
+from features.video.live import stream
 from tests.extract.poses.nets import rtmo_net
 from tests.support.in_process import in_this_process
 from tests.support.skeletons import skeletons

@@ -11,7 +11,7 @@ import pytest
 import features
 from features.cli import main
 from features.evaluate.evaluation import Evaluation
-from features.pipeline._commands import launcher
+from features.pipeline.commands import launcher
 from features.plaza import Plaza
 from tests.support.in_process import in_this_process
 from tests.support.lab import a_narrow_network

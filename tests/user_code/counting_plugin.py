@@ -10,8 +10,8 @@ from typing import ClassVar
 import numpy as np
 
 from features.errors import Damaged
-from features.models._progress import report_fraction
 from features.models.base import Model, ModelRecipe
+from features.models.progress import report_fraction
 from features.models.scores import ScoresWriter
 
 CALLS = itertools.count()

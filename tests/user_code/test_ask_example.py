@@ -14,7 +14,7 @@ from tokenizers.pre_tokenizers import Whitespace
 import features as api
 from examples.zero_shot import write_captions
 from features.extract.adapters.huggingface import import_transformers
-from features.pipeline._commands import launcher
+from features.pipeline.commands import launcher
 from tests.support.commands import commands
 from tests.support.hub_folders import SMALL
 from tests.support.in_process import in_this_process

@@ -10,8 +10,8 @@ import numpy as np
 import pytest
 import torch
 
-from features._user_code.graph_patch import Patch
 from features.evaluate.scores import Scores
+from features.user_code.object_graph.patch import Patch
 from tests.support.own_code import run, stored
 from tests.support.own_models import CONFIG, HEAD, STOPPING, WORKING, inputs
 

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from features.errors import ConfigError
-from features.pipeline._commands import stored_inputs
+from features.pipeline.commands import stored_inputs
 
 
 @pytest.fixture(autouse=True)
@@ -26,7 +26,7 @@ def manifest(learned=False, **variants):
 
 
 def chosen_variant(*manifests, model=None, training=True):
-    library = SimpleNamespace(_current_roots=lambda dataset: manifests)
+    library = SimpleNamespace(_current_manifests=lambda dataset: manifests)
     return stored_inputs._reader(library, "videos", model, None, labelled=training).reads["clips"]
 
 

@@ -12,11 +12,11 @@ from features.datasets.people import People
 from features.errors import UserCodeError
 from features.evaluate.scores import Scores, person_scores
 from features.live.scorer import ChunkScores, _without_empty_alarms
-from features.models._user_model.object_scores import ScoredObjects
-from features.models._user_model.scores import read_result, write_scores
 from features.models.base import Features
 from features.models.scores import ConcatScoresWriter
-from features.pipeline._planning.inspection import inspect_run
+from features.models.user_model.object_scores import ScoredObjects
+from features.models.user_model.scores import read_result, write_scores
+from features.pipeline.planning.inspection import inspect_run
 from features.recipe import Recipe
 from features.store.store import Store
 from tests.support.lab import Lab

@@ -12,11 +12,11 @@ import torch
 
 import features
 from features.errors import NoSpace
-from features.extract._user_code import UserCode
-from features.extract.clips._function import FunctionBackend
+from features.extract.clips.function import FunctionBackend
 from features.extract.feature import Machine
-from features.extract.runtime._own_code import own_code_on
-from features.pipeline.steps import extract_video
+from features.extract.runtime.own_code import own_code_on
+from features.extract.user_code import UserCode
+from features.pipeline.steps.extraction import video as extract_video
 from tests.support.lab import Lab, write_video
 from tests.support.threaded_jobs import last_job, run
 from tests.user_code.test_functions import ENTRIES

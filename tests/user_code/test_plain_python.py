@@ -13,10 +13,10 @@ import numpy as np
 import pytest
 import torch
 
-from features._user_code.function_objects import function_digest
-from features.extract._user_code import UserCode
-from features.extract.clips._function import FunctionRecipe
+from features.extract.clips.function import FunctionRecipe
+from features.extract.user_code import UserCode
 from features.recipe import Context
+from features.user_code.running.function_objects import function_digest
 from tests.user_code.corpus import PROGRAMS, write
 
 # Runs `idea.value()` in each folder, in a forked process as if it were a script there.

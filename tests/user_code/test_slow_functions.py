@@ -7,15 +7,15 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from features._user_code import provenance
-from features._user_code.opened_files import changed_files
 from features.cluster.resources import Resources
 from features.errors import UserCodeError
-from features.extract._user_function import UserFunction
-from features.extract.clips import _function
-from features.pipeline._snakemake.job_resources import JobResources
-from features.pipeline._state.receipts import write_receipt
+from features.extract.clips import function as _function
+from features.extract.user_function import UserFunction
+from features.pipeline.snakemake.job_resources import JobResources
+from features.pipeline.state.receipts import write_receipt
 from features.store.store import Store
+from features.user_code import provenance
+from features.user_code.running.opened_files import changed_files
 from tests.support.lab import Lab, do, write_video
 from tests.support.segments import contents
 

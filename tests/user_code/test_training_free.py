@@ -10,7 +10,7 @@ import pytest
 import features as api
 from features.errors import ConfigError
 from features.extract.adapters.huggingface import import_transformers
-from features.pipeline._commands import launcher
+from features.pipeline.commands import launcher
 from tests.support.commands import commands
 from tests.support.hub_folders import WORDS, saved
 from tests.support.in_process import in_this_process

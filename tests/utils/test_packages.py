@@ -11,7 +11,7 @@ from features.config.resolve import resolve
 from features.config.schema import Config
 from features.errors import PackageMissing
 from features.extract.pretrained.weights import allow_missing_weights
-from features.pipeline.checks import _packages as checks
+from features.pipeline.checks import packages as checks
 from features.utils import _packages
 
 OPENCV = "run pip install --force-reinstall --no-deps opencv-contrib-python-headless"

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from features.video._decoding import worker
+from features.video.decoding import worker
 
 real_probe, real_decord = worker.probe_source, worker.read_decord
 

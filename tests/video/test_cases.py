@@ -16,11 +16,11 @@ from features.extract.objects.motion import FrameSteps
 from features.extract.objects.recipe import frame_steps
 from features.extract.poses.imported import ImportedPoses, PoseImportRecipe
 from features.video.index import VideoIndex, corrected_digest, describe_defects, describe_gaps
+from features.video.live.stream import live_frames
 from features.video.rate import constant_frame_rate
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling, exact_seconds, sampled_frames
 from features.video.source import source_digest
-from features.video.stream import live_frames
 from tests.video.numbered import number_of, write_video
 
 pytestmark = pytest.mark.integration
@@ -166,7 +166,7 @@ def test_poses_numbered_at_a_constant_rate_align_with_their_persons(
     ["bframes.avi", "plain.mp4", "mirror.mp4", "preview_first.mkv", "clock_jump.mkv", "first_gap.mkv", "drop_b.avi"],
 )
 def test_live_reading_returns_the_same_frames(cases: Path, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("features.video.stream.WAIT_SECONDS", 1.0)
+    monkeypatch.setattr("features.video.live.stream.WAIT_SECONDS", 1.0)
     index = make_index(cases / name)
     live = list(live_frames(str(cases / name), TEN))
     expected = next(read_blocks(cases / name, index, TEN, 100))

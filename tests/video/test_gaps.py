@@ -9,14 +9,14 @@ import numpy as np
 import pytest
 
 import features
-from features.config.trained import load_trained_stages
+from features.config.trained.loading import load_trained_stages
 from features.errors import ConfigError
 from features.models.base import Features
 from features.store.library import Library
+from features.store.lookup.video_metadata import VideoMetadata
 from features.store.store import Store
-from features.store.video_metadata import VideoMetadata
-from features.video._decoding import footage
-from features.video._decoding.probe import probe_files
+from features.video.decoding import footage
+from features.video.decoding.probe import probe_files
 from features.video.index import VideoIndex
 from features.video.rate import mean_rate
 from features.video.sampling import Sampling, footage_seconds
@@ -99,7 +99,7 @@ def test_a_model_that_has_counted_gaps_is_rejected(tmp_path, monkeypatch, versio
     lab.run(features={"motion": {"size": 32}}, models=["unusual"], report="table")
     (manifest,) = Library(tmp_path / "store").roots
     manifest.frozen["models"]["unusual"]["version"] = version
-    Store(tmp_path / "store").write_root(manifest.name, manifest)
+    Store(tmp_path / "store").write_manifest(manifest.name, manifest)
 
     rejected = pytest.raises(ConfigError, match="gaps of train/a as footage; repeat the run")
     with rejected if is_rejected else nullcontext():

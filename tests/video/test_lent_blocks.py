@@ -8,7 +8,7 @@ import psutil
 import pytest
 
 from features.video import reading
-from features.video.buffers import LentSlots
+from features.video.decoding.buffers import LentSlots
 from features.video.index import VideoIndex
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling

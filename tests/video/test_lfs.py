@@ -7,7 +7,7 @@ import pytest
 
 from features.errors import SourceError, WeightsError
 from features.extract.pretrained.weights import find_weights
-from features.utils.safe_read import reading, reject_lfs_pointer
+from features.utils.readers.safe_read import reading, reject_lfs_pointer
 from features.video.scan import ScanCache
 from tests.support.image_folders import write_images
 

@@ -58,9 +58,9 @@ def test_the_start_of_an_earlier_index_is_measured_once(tmp_path, monkeypatch):
         (copy := tmp_path / f"{number}.mp4").write_bytes(path.read_bytes())
         ScanCache(tmp_path / "sources").add(copy, earlier)
     ScanCache(tmp_path / "sources").add(path, earlier)
-    assert ScanCache(tmp_path / "sources")._with_start(path, earlier).delay == DELAY
-    monkeypatch.delattr(scan, "_read_start")
-    assert ScanCache(tmp_path / "sources")._with_start(path, earlier).delay == DELAY
+    assert ScanCache(tmp_path / "sources").with_start(path, earlier).delay == DELAY
+    monkeypatch.delattr(scan, "read_start")
+    assert ScanCache(tmp_path / "sources").with_start(path, earlier).delay == DELAY
     assert ScanCache(tmp_path / "sources").index_by_digest(earlier.digest).delay == DELAY
 
 

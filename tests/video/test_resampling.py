@@ -10,9 +10,9 @@ from features.extract.clips.recipe import ClipsRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
 from features.video.index import VideoIndex
+from features.video.live.stream import sample_stream
 from features.video.reading import make_index
 from features.video.sampling import Sampling, sampled_frames
-from features.video.stream import sample_stream
 
 NATIVE = Context("folder", (), {"frames": FramesRecipe()})
 

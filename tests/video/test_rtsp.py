@@ -10,8 +10,8 @@ import av
 import pytest
 
 from features.errors import SourceError
+from features.video.live.stream import live_frames
 from features.video.sampling import Sampling
-from features.video.stream import live_frames
 
 DESCRIPTION = "v=0\r\ns=lobby\r\nm=video 0 RTP/AVP 96\r\na=rtpmap:96 H264/90000\r\na=control:video\r\n"
 
@@ -70,7 +70,7 @@ def test_a_rejected_password_is_not_repeated():
 @pytest.mark.parametrize("error", [av.error.ExitError, av.error.TimeoutError])
 def test_a_timeout_is_not_repeated(monkeypatch, error):
     opener = Mock(side_effect=error(1, "timed out"))
-    monkeypatch.setattr("features.video.stream._open_container", opener)
+    monkeypatch.setattr("features.video.live.stream.open_container", opener)
     with camera({}) as (url, _), pytest.raises(SourceError):
         next(live_frames(url, Sampling()))
     assert opener.call_count == 1

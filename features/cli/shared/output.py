@@ -7,15 +7,15 @@ import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from features.utils._text import align_table
-from features.utils.formatting import printable
+from features.utils.text.formatting import printable
+from features.utils.text.layout import align_table
 
 if TYPE_CHECKING:
     from features.forensics.compare.finding import Finding
 
 _NON_FINITE = {"Infinity": "1e999", "NaN": "null"}
-_SCREEN_ROWS = 60
-_FOR_ALL_ROWS = "add `| less -S` to see every row"
+SCREEN_ROWS = 60
+FOR_ALL_ROWS = "add `| less -S` to see every row"
 
 
 def print_result(args: argparse.Namespace, result: Any, text: Callable[[], str]) -> None:
@@ -23,9 +23,9 @@ def print_result(args: argparse.Namespace, result: Any, text: Callable[[], str])
     print(_format_json(result) if args.json else text())
 
 
-def _overflows_screen(rows: int) -> bool:
+def overflows_screen(rows: int) -> bool:
     """Return whether a table should be shortened. A pipe or a file gets every row."""
-    return rows > _SCREEN_ROWS and sys.stdout.isatty()
+    return rows > SCREEN_ROWS and sys.stdout.isatty()
 
 
 def _format_json(result: Any) -> str:

@@ -11,8 +11,8 @@ def select_trained_model(library: Library, named: str | None) -> str:
     Other projects' models are used only if this project has none of that name. Raises ConfigError, listing the trained
     datasets, if there is no unique match.
     """
-    from features.config._trained_lookup import runs_of_config, training_manifests, with_all_projects
-    from features.config.trained import trained_datasets
+    from features.config.trained.loading import trained_datasets
+    from features.config.trained.lookup import runs_of_config, training_manifests, with_all_projects
 
     if named and (training_manifests(library, named) or runs_of_config(library, named)):
         return named

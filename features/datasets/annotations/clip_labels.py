@@ -24,7 +24,7 @@ from typing import Literal, get_args
 import numpy as np
 
 from features.errors import DatasetError
-from features.utils.formatting import format_count
+from features.utils.text.formatting import format_count
 from features.video.windows import TailPolicy, clip_count
 
 CLIP_FRAMES = 16

@@ -5,12 +5,12 @@ from collections.abc import Collection, Mapping, Sequence
 
 import numpy as np
 
-from features.datasets._splits import ONE_CLASS_NOTE
 from features.datasets.annotations.video_labels import VideoLabel, merge_labels
-from features.datasets.base import Annotation, Video, _annotation_of_frames
-from features.utils._text import and_more
-from features.utils.formatting import format_count
-from features.utils.run_lengths import _find_runs
+from features.datasets.base import Annotation, Video, annotation_of_frames
+from features.datasets.splits import ONE_CLASS_NOTE
+from features.utils.run_lengths import find_runs
+from features.utils.text.formatting import format_count
+from features.utils.text.layout import and_more
 
 MAX_LISTED = 5
 
@@ -20,7 +20,7 @@ def annotation_from(video: str, label: VideoLabel | None, frames: np.ndarray | N
 
     The abnormal frames count as known only if every frame is labelled. Raises DatasetError if the two conflict.
     """
-    if derived := _annotation_of_frames(frames):
+    if derived := annotation_of_frames(frames):
         label = merge_labels(video, label, VideoLabel(derived.category, "its frame labels"))
     return None if label is None else Annotation(label.category, derived.runs if derived else None)
 
@@ -31,7 +31,7 @@ def abnormal_runs(labels: np.ndarray) -> tuple[tuple[int, int], ...]:
     >>> abnormal_runs(np.array([1, 0, 0, 1, 1]))
     ((0, 1), (3, 5))
     """
-    return tuple((start, stop) for start, stop in _find_runs(labels == 1).tolist())
+    return tuple((start, stop) for start, stop in find_runs(labels == 1).tolist())
 
 
 def implicitly_normal(training: Sequence[Video], labelled: Collection[str]) -> list[Video]:

@@ -7,14 +7,14 @@ from pathlib import Path
 
 import numpy as np
 
-from features.datasets.annotations import _interval_entries
-from features.datasets.annotations._value_limit import check_values
+from features.datasets.annotations import interval_entries
 from features.datasets.annotations.frame_tables import read_frame_values
 from features.datasets.annotations.labels import FrameLabels, IntervalLabels, PixelMaskFile, open_mask
-from features.datasets.discovery._links import files_once
+from features.datasets.annotations.value_limit import check_values
+from features.datasets.discovery.links import files_once
 from features.datasets.discovery.videos import normalize_nfc
 from features.errors import DatasetError
-from features.utils.tables import FRAME, LABEL, SCORE, TABLE_SUFFIXES, WORKBOOK_SUFFIXES, read_sheet
+from features.utils.readers.tables import FRAME, LABEL, SCORE, TABLE_SUFFIXES, WORKBOOK_SUFFIXES, read_sheet
 
 READABLE_SUFFIXES = (".npy", *TABLE_SUFFIXES, *WORKBOOK_SUFFIXES)
 # Files of these types are always read as labels. Other types may be the user's own notes.
@@ -44,13 +44,13 @@ class LabelFile(FrameLabels):
         return []
 
     @cached_property
-    def _stored_values(self) -> np.ndarray:
+    def stored_values(self) -> np.ndarray:
         return _read_values(self.path, self._unused)
 
     @cached_property
     def _label_values(self) -> np.ndarray:
         """The validated frame labels, int8: 1 abnormal, 0 normal, -1 unknown."""
-        values = map_255_to_1(self._stored_values)
+        values = map_255_to_1(self.stored_values)
         invalid = np.flatnonzero(~np.isin(values, (1, 0, -1)))
         if invalid.size:
             value = "missing" if np.isnan(values[invalid[0]]) else f"{values[invalid[0]]:g}"
@@ -133,4 +133,4 @@ def read_intervals(path: Path, notes: list[str] | None = None) -> dict[str, Inte
     Entries that are not read are named in `notes`. Raises DatasetError for an invalid frame number, or an interval
     outside the video.
     """
-    return {name: entry.labels() for name, entry in _interval_entries.read_entries(path, notes).items()}
+    return {name: entry.labels() for name, entry in interval_entries.read_entries(path, notes).items()}

@@ -11,7 +11,7 @@ from itertools import pairwise, takewhile
 import numpy as np
 
 from features.errors import DatasetError
-from features.utils.tables import COLUMN_KINDS, FRAME, FRAMES, LABEL, SCORE, SPLIT, VIDEO, ColumnKind, Sheet
+from features.utils.readers.tables import COLUMN_KINDS, FRAME, FRAMES, LABEL, SCORE, SPLIT, VIDEO, ColumnKind, Sheet
 from features.video.source import IMAGE_SUFFIXES
 
 # Columns that give the order of rows and are not scores.

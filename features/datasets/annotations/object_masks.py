@@ -10,8 +10,8 @@ from PIL import Image
 from features.datasets.annotations.labels import sort_mask_images
 from features.datasets.annotations.video_lists import parse_integers
 from features.errors import DatasetError
-from features.utils.safe_read import reading
-from features.utils.tables import read_sheet
+from features.utils.readers.safe_read import reading
+from features.utils.readers.tables import read_sheet
 
 _MASK_NAME = re.compile(r"(?!\.).*_(\d+)_gt\.png")
 _NUMPY = b"\x93NUMPY"

@@ -10,9 +10,9 @@ from typing import Any
 import numpy as np
 
 from features.errors import DatasetError
-from features.utils import text_files
-from features.utils.safe_read import reading
-from features.utils.tables import FRAMES, VIDEO, read_sheet
+from features.utils.readers import text_files
+from features.utils.readers.safe_read import reading
+from features.utils.readers.tables import FRAMES, VIDEO, read_sheet
 
 # A year at 3 frames per second. A larger count is a mistake, and its labels would exhaust memory.
 MAX_FRAMES = 100_000_000
@@ -67,8 +67,8 @@ def read_video_list(path: Path, expected: str = "list of videos") -> list[Listed
     names = sheet.column(VIDEO) or 0
     column = sheet.column(FRAMES)
     keys = [names] if column is None else [names, column]
-    rows = sheet._filled_rows(keys) if sheet.head else range(len(sheet.rows))
-    sheet._without_stray_errors(rows, keys).reject_errors(keys)
+    rows = sheet.filled_rows(keys) if sheet.head else range(len(sheet.rows))
+    sheet.without_stray_errors(rows, keys).reject_errors(keys)
     if not sheet.head:
         entries = [row for row in sheet.rows if not row[0].startswith("# ")]
         return _listed_videos(path, _parse_headerless(entries), [" ".join(row) for row in entries])

@@ -22,19 +22,19 @@ from features.datasets.annotations.clip_labels import labels_to_intervals
 from features.datasets.annotations.video_lists import first_file, read_lines
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Split
 from features.datasets.benchmarks import avenue, ucf_crime, ucsd
-from features.datasets.benchmarks._downloads import SHANGHAITECH_ARCHIVE
 from features.datasets.benchmarks.avenue import Avenue
 from features.datasets.benchmarks.base_numbered import FoundClips, NumberedBenchmark, find_clips
 from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry, WeakOptions
+from features.datasets.benchmarks.downloads import SHANGHAITECH_ARCHIVE
 from features.datasets.benchmarks.shanghaitech import ShanghaiTech, camera_of
 from features.datasets.benchmarks.ucf_crime import CLASSES as UCF_CLASSES
-from features.datasets.benchmarks.ucf_crime import _official_folder, category_of
+from features.datasets.benchmarks.ucf_crime import category_of, official_folder
 from features.datasets.benchmarks.ucsd import Ucsd
 from features.datasets.discovery.videos import find_videos
 from features.datasets.formats.unpickle import read_plain_pickle
 from features.datasets.sources import DataSource
 from features.errors import DatasetError
-from features.utils.safe_read import reading
+from features.utils.readers.safe_read import reading
 
 # In the order of their indices in video_label_IET.pickle.
 CLASSES = (
@@ -111,9 +111,9 @@ class Lad2000(WeakDataset):
         lists_note = "data_splits.zip and GTs.zip, on Baidu only; the README of commit 29baba0 has the links"
         archives = {
             "shanghaitech": SHANGHAITECH_ARCHIVE,
-            "UCF_Crime": ucf_crime._ARCHIVE,
-            "Avenue": avenue._VIDEOS,
-            "UCSDPed2": ucsd._ARCHIVE,
+            "UCF_Crime": ucf_crime.ARCHIVE,
+            "Avenue": avenue.VIDEOS,
+            "UCSDPed2": ucsd.ARCHIVE,
         }
         videos = archives.get(self.options.part, DataSource("the videos", url, ("videos",), note=note))
         clips = DataSource("features_video/", url, ("clips",), note=note)
@@ -148,7 +148,7 @@ class Lad2000(WeakDataset):
         """Return a video's folder in the official archive. UCF-Crime has some names twice, and anomalib adds copies."""
         if self.options.part == "shanghaitech":
             return "testing/frames" if re.search(r"_\d{4}$", entry.name) else "training/videos"
-        return _official_folder(entry) if self.options.part == "UCF_Crime" else ""
+        return official_folder(entry) if self.options.part == "UCF_Crime" else ""
 
     def pictures(self, root: Path) -> Mapping[str, Path]:
         """Return name -> video, from the root or else from another dataset's copy of the archive."""

@@ -12,8 +12,8 @@ from features.datasets.annotations.clip_labels import labels_to_intervals
 from features.datasets.annotations.labels import MaskFile
 from features.datasets.annotations.video_lists import first_file, parse_integers, read_json, read_rows
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, OfficialCounts, Split
-from features.datasets.benchmarks._downloads import SHANGHAITECH_ARCHIVE, github_file
 from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry, WeakOptions, optional_frame_count
+from features.datasets.benchmarks.downloads import SHANGHAITECH_ARCHIVE, github_file
 from features.datasets.benchmarks.shanghaitech import (
     BASES,
     CLIP_NAME,
@@ -29,7 +29,7 @@ from features.datasets.benchmarks.shanghaitech import (
 from features.datasets.discovery.videos import find_clip_files
 from features.datasets.sources import DataSource
 from features.errors import DatasetError
-from features.utils.safe_read import reading
+from features.utils.readers.safe_read import reading
 
 SPLIT_FILE = "weak_split.json"
 # MIST's lists, which also give the lengths of normal test videos, and RTFM's lists of feature paths.

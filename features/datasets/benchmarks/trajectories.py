@@ -8,12 +8,12 @@ from typing import Any, Literal
 import numpy as np
 from pydantic import Field
 
-from features.datasets._notes import NOT_COMPARABLE
 from features.datasets.annotations.labels import FrameLabels, MaskFile
 from features.datasets.base import OfficialCounts, Split
 from features.datasets.benchmarks.base_pose import PoseClip, PoseDataset, PoseDatasetOptions, join_clips
 from features.datasets.benchmarks.shanghaitech import FPS, HEIGHT, HR_TOTALS, WIDTH, camera_of
 from features.datasets.discovery.videos import find_clip_files
+from features.datasets.notes import NOT_COMPARABLE
 from features.datasets.sources import DataSource
 
 FOLDERS: Mapping[Split, str] = {"train": "training", "test": "testing"}

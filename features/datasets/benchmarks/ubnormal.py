@@ -20,12 +20,12 @@ from features.datasets.annotations.object_masks import (
 )
 from features.datasets.annotations.video_lists import read_lines
 from features.datasets.base import ABNORMAL, Annotation, OfficialCounts
-from features.datasets.benchmarks._downloads import STGNF_POSES
 from features.datasets.benchmarks.base_pose import TRACKED_PERSON_SUFFIX, PoseClip, PoseDataset, SizedOptions
+from features.datasets.benchmarks.downloads import STGNF_POSES
 from features.datasets.discovery.videos import find_clip_files, find_clip_videos
 from features.datasets.sources import DataSource
 from features.errors import DatasetError
-from features.utils.formatting import format_count
+from features.utils.text.formatting import format_count
 
 NAME = r"(?:normal|abnormal)_scene_\d+_scenario[0-9]*(?:_(?!annotations|tracks|alphapose)[A-Za-z0-9]+)+"
 BASES = (".", "UBnormal", "data/UBnormal")

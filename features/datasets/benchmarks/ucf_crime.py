@@ -8,7 +8,6 @@ from typing import Any, ClassVar
 
 from pydantic import Field
 
-from features.datasets._missing_files import UNPACKING
 from features.datasets.annotations.clip_labels import IntervalConvention, to_half_open
 from features.datasets.annotations.video_lists import (
     MAX_FRAMES,
@@ -19,11 +18,12 @@ from features.datasets.annotations.video_lists import (
     read_rows,
 )
 from features.datasets.base import NORMAL, Annotation, OfficialCounts
-from features.datasets.benchmarks._downloads import github_file
 from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry, WeakOptions, optional_frame_count
+from features.datasets.benchmarks.downloads import github_file
+from features.datasets.missing_files import UNPACKING
 from features.datasets.sources import DataSource
 from features.errors import DatasetError
-from features.utils.safe_read import reading
+from features.utils.readers.safe_read import reading
 
 # Normal videos are called `Normal_Videos_003_x264` in the test list, `Normal_Videos003_x264` in the training list.
 NAME = r"[A-Za-z]+(?:_[A-Za-z]+)*_?\d+_x264"
@@ -51,7 +51,7 @@ DEEPMIL_WHOLE = frozenset({
     *("Normal_Videos_210", "Normal_Videos_641", "Normal_Videos_831", "Normal_Videos_867", "Normal_Videos_923"),
 })  # fmt: skip
 _REPOSITORY = "WaqasSultani/AnomalyDetectionCVPR2018", "8aa957cdaa7eac821e07115fe63920c3b07da59d"
-_ARCHIVE = DataSource(
+ARCHIVE = DataSource(
     "UCF_Crimes.zip",
     "https://www.crcv.ucf.edu/data1/chenchen/UCF_Crimes.zip",
     ("videos",),
@@ -105,7 +105,7 @@ class UcfCrime(WeakDataset):
     size, fps = (240, 320), 30.0
     _published_normal_class = "zero"  # its labels call that class `A`, and its script `Normal`
     _length_advice = "add the video itself, or add frame counts to the annotation file, at the end of each line"
-    _shared_roots: ClassVar[Mapping[str, str]] = {"lad2000/UCF_Crime": _ARCHIVE.folder}
+    _shared_roots: ClassVar[Mapping[str, str]] = {"lad2000/UCF_Crime": ARCHIVE.folder}
 
     def data_sources(self) -> Sequence[DataSource]:
         """Return the archive, a page of features, and those lists of which the user has no variant."""
@@ -119,7 +119,7 @@ class UcfCrime(WeakDataset):
         train_list = replace(_TRAIN_LIST, name=_SPARE_TRAIN_LIST) if name_is_taken else _TRAIN_LIST
         # The annotation is last: without the training list, it would pass for a dataset of test videos.
         lists = {train_list: _find_train_list(folders), _ANNOTATION: first_file(folders, ANNOTATIONS)}
-        return [_ARCHIVE, _FEATURES, *(source for source, path in lists.items() if path is None)]
+        return [ARCHIVE, _FEATURES, *(source for source, path in lists.items() if path is None)]
 
     def list_folders(self, root: Path) -> Sequence[Path]:
         """Return the default list folders and those of the authors' archives."""
@@ -135,7 +135,7 @@ class UcfCrime(WeakDataset):
 
     def folder_of(self, entry: WeakEntry) -> str:
         """Return the folder as in `Anomaly_Test.txt`. The event recognition videos reuse test video names."""
-        return _official_folder(entry)
+        return official_folder(entry)
 
     def listed(self, places: Sequence[Path]) -> Sequence[WeakEntry]:
         """Read the training videos from a list, if there is one, and the test videos from an annotation file."""
@@ -183,7 +183,7 @@ def _find_train_list(folders: Sequence[Path]) -> Path | None:
     return next((path for path in paths if path.is_file() and path.stat().st_size), None)
 
 
-def _official_folder(entry: WeakEntry) -> str:
+def official_folder(entry: WeakEntry) -> str:
     normal = entry.name.startswith(NORMAL_NAME)
     return f"{entry.split}ing_Normal_Videos_Anomaly" if normal else re.split("[0-9]", entry.name)[0]
 

@@ -10,8 +10,8 @@ import numpy as np
 
 from features.datasets.annotations.video_lists import MAX_FRAMES
 from features.errors import ConfigError, SourceError
-from features.store.lazy import LazyArray
-from features.utils.safe_read import reading
+from features.store.arrays.lazy import LazyArray
+from features.utils.readers.safe_read import reading
 
 CropAxis = Literal["auto", "first", "second"]
 # Appended to a video's name in file names if the features come from a randomly initialised network.

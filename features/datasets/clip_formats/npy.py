@@ -11,7 +11,7 @@ import numpy as np
 from features.datasets.clip_formats.base import ClipFile, CropAxis, FilesPerVideo, of_array
 from features.datasets.files import write_blocks
 from features.errors import ConfigError, SourceError
-from features.utils.safe_read import reading
+from features.utils.readers.safe_read import reading
 
 # Crop counts in use: a single view, five-crop (corners and centre), and ten-crop (with horizontal flips).
 CROP_COUNTS = (1, 5, 10)
@@ -192,7 +192,7 @@ class TwoStreamFormat(FilesPerVideo):
         """Write one file per stream. Features that do not state their `streams` must hold both, in equal halves."""
         found.one_view(video, self.name)
         paths, first = [], 0
-        for stream, channels in found.streams or _equal_streams(video, ("rgb", "flow"), found.channels):
+        for stream, channels in found.streams or equal_streams(video, ("rgb", "flow"), found.channels):
             paths.append(write_npy(folder / f"{video}_{stream}.npy", _channels(found, first, channels), flat=True))
             first += channels
         return paths
@@ -270,7 +270,7 @@ def _checked_blocks(clips: ClipFile, half: bool) -> Iterator[np.ndarray]:
         yield block
 
 
-def _equal_streams(video: str, streams: Sequence[str], channels: int) -> tuple[tuple[str, int], ...]:
+def equal_streams(video: str, streams: Sequence[str], channels: int) -> tuple[tuple[str, int], ...]:
     """Return `ClipFile.streams` for streams of one width. Raises ConfigError if the channels do not divide."""
     if channels % len(streams):
         raise ConfigError(f"{video} has {channels} channels, which cannot be two streams; choose another format")

@@ -6,8 +6,8 @@ from pathlib import Path
 import numpy as np
 
 from features.datasets.clip_formats.base import ClipFile, CropAxis, FilesPerVideo, of_array
-from features.utils.atomic import atomic_write
-from features.utils.safe_read import reading
+from features.utils.files.atomic import atomic_write
+from features.utils.readers.safe_read import reading
 
 
 class SultaniFormat(FilesPerVideo):

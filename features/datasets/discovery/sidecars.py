@@ -9,15 +9,15 @@ from collections.abc import Collection, Iterable, Sequence
 from pathlib import Path
 
 from features.errors import FeaturesError
-from features.utils.subprocess_reader import read_in_subprocess
-from features.video._image_folders.frame_names import (
+from features.utils.readers.subprocess_reader import read_in_subprocess
+from features.video.image_folders.frame_names import (
     DERIVED_PATTERN,
     FRAME_PATTERN,
     MASK_WORDS,
     OUTPUT_PATTERN,
     name_templates,
 )
-from features.video._image_folders.images import SAMPLE_SIZE, are_masks, is_mask
+from features.video.image_folders.images import SAMPLE_SIZE, are_masks, is_mask
 from features.video.source import image_files
 
 # Other words that may appear in the name of a mask folder: `testing_label_mask`, `pixel masks 2`.

@@ -2,11 +2,11 @@
 
 from pathlib import Path
 
-from features.datasets.formats.base import _CONVERT_ADVICE, PoseFormat
+from features.datasets.formats.base import CONVERT_ADVICE, PoseFormat
 from features.datasets.formats.json_files import read_head
 from features.errors import SourceError
 from features.registry import find, names
-from features.utils.safe_read import reading
+from features.utils.readers.safe_read import reading
 
 
 def pose_format(name: str) -> PoseFormat:
@@ -46,5 +46,5 @@ def detect(path: Path) -> PoseFormat:
         match = next((candidate for candidate in formats if candidate.fits(path)), None)
     if match is None:
         expected = ", ".join(candidate.name for candidate in formats)
-        raise SourceError(f"{path} is not in a known pose format ({expected}); {_CONVERT_ADVICE}")
+        raise SourceError(f"{path} is not in a known pose format ({expected}); {CONVERT_ADVICE}")
     return match

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from features.datasets.formats.base import (
-    _CONVERT_ADVICE,
+    CONVERT_ADVICE,
     PersonRows,
     PoseFile,
     PoseFormat,
@@ -86,5 +86,5 @@ def _track_id(idx: Any, where: str) -> int:
     if idx is None or isinstance(idx, list):
         return NO_TRACK_ID
     if isinstance(idx, dict | str):
-        raise SourceError(f"{where}: 'idx' is {describe_value(idx)}, expected a track ID; {_CONVERT_ADVICE}")
+        raise SourceError(f"{where}: 'idx' is {describe_value(idx)}, expected a track ID; {CONVERT_ADVICE}")
     return parse_index(idx, where, "idx")

@@ -118,7 +118,7 @@ def _parse_entries(
             continue
         keypoints = _in_coco_order(entry.get("keypoints"), people[category], where)
         rows.add(frame, _track_id(entry, where), keypoints, entry.get("score"), xywh_to_xyxy(entry.get("bbox"), where))
-    remarks = [*rows.remarks, *dict.fromkeys(filter(None, map(_joint_remark, people.values())))]
+    remarks = [*rows.remarks, *dict.fromkeys(filter(None, map(_joint_warning, people.values())))]
     if skipped:
         remarks.append(f"{skipped} of {len(listed)} entries are crowds or not people and were skipped")
     return PoseFile(rows.people(), tuple(remarks), matched=matched)
@@ -143,7 +143,7 @@ def _in_coco_order(keypoints: Any, order: JointOrder | None, where: str) -> Any:
     return order.to_coco(parse_joints(keypoints, order.joints, where, what).tolist())
 
 
-def _joint_remark(order: JointOrder | None) -> str:
+def _joint_warning(order: JointOrder | None) -> str:
     """Return a warning about unrecognised or missing joints, or "" if there are none."""
     if order is None:
         return "the joints do not have COCO's names and were assumed to be in its order; if not, name them as COCO does"

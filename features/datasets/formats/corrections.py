@@ -7,12 +7,12 @@ import json
 import re
 from pathlib import Path
 
-from features.datasets._file_facts import FileFacts
+from features.datasets.file_facts import FileFacts
 from features.datasets.formats.coco_categories import PERSON, person_categories
 from features.datasets.formats.json_files import read_head
 from features.datasets.formats.skeletons import EXTENDED_SKELETONS, JointOrder
 from features.errors import Transient
-from features.utils._system_errors import is_failed_read
+from features.utils.files.system_errors import is_failed_read
 
 _COCO_SECTION = re.compile(r'"(?:info|licenses|images|annotations|categories)"\s*:')
 _CATEGORIES = re.compile(r'"categories"\s*:\s*(?=\[\s*\{)')
@@ -21,7 +21,7 @@ _CVAT_TRACK = re.compile(r'"attributes"\s*:\s*\{[^{}]*"track_id"')
 _KEYPOINTS = re.compile(r'"keypoints"\s*:\s*\[\s*([-\d][^\]]*)\]')
 
 
-def _was_misread_cached(path: Path, facts: FileFacts) -> bool:
+def was_misread_cached(path: Path, facts: FileFacts) -> bool:
     try:
         return facts.get([path], lambda: _inspect(path))
     except OSError as error:

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from features.datasets.formats.base import (
-    _CONVERT_ADVICE,
+    CONVERT_ADVICE,
     MAX_ID,
     box_present,
     describe_value,
@@ -18,8 +18,8 @@ from features.datasets.formats.base import (
 )
 from features.datasets.people import NO_TRACK_ID, People
 from features.errors import SourceError
-from features.utils.atomic import atomic_write
-from features.utils.text_files import parse_json
+from features.utils.files.atomic import atomic_write
+from features.utils.readers.text_files import parse_json
 
 # Bytes to sniff. The first pose of every known format fits in them.
 SNIFF_BYTES = 65_536
@@ -39,13 +39,13 @@ def read_json(path: Path, nan: bool = False) -> Any:
             raise SourceError(f"{path} is empty; download it again (a video without people is {{}} or [])")
         return parse_json(text, nan)
     except UnicodeDecodeError as error:
-        raise SourceError(f"{path} is not UTF-8 text (byte {error.start}); {_CONVERT_ADVICE}") from None
+        raise SourceError(f"{path} is not UTF-8 text (byte {error.start}); {CONVERT_ADVICE}") from None
     except RecursionError:
         raise SourceError(f"{path} is nested too deeply for a pose file; download it again") from None
     except ValueError as error:
         # Only an object or a list that breaks off looks like a failed download. JSON Lines and tables do not.
         is_cut = text.lstrip()[0] in "[{" and not str(error).startswith("Extra data")
-        advice = "download it again" if is_cut else _CONVERT_ADVICE
+        advice = "download it again" if is_cut else CONVERT_ADVICE
         raise SourceError(f"{path} is not valid JSON, or is truncated ({_truncate_message(error)}); {advice}") from None
 
 
@@ -90,7 +90,7 @@ def check_entries(path: Path, content: Any) -> list[dict[str, Any]]:
     for number, entry in enumerate(content):
         if not isinstance(entry, dict):
             raise SourceError(
-                f"{path}: entry {number} is {describe_value(entry)}, expected an object; {_CONVERT_ADVICE}"
+                f"{path}: entry {number} is {describe_value(entry)}, expected an object; {CONVERT_ADVICE}"
             )
     return content
 

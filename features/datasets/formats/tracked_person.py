@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from features.datasets.formats.base import (
-    _CONVERT_ADVICE,
+    CONVERT_ADVICE,
     KEYPOINT_VALUES,
     PersonRows,
     PoseFile,
@@ -58,7 +58,7 @@ class TrackedPerson(PoseFormat):
                 permuted.append(keys)
             for frame, entry in with_integer_keys(keys, f"{path}: person {person}", "frame").items():
                 if not isinstance(entry, dict) or "keypoints" not in entry:
-                    raise SourceError(f"{path}: person {person}, frame {frame} has no keypoints; {_CONVERT_ADVICE}")
+                    raise SourceError(f"{path}: person {person}, frame {frame} has no keypoints; {CONVERT_ADVICE}")
                 rows.add(frame, person, entry["keypoints"], entry.get("scores"))
         return PoseFile(rows.people(), rows.remarks, permuted=_describe_frame_misorder(permuted, len(content)))
 

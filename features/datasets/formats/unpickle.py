@@ -21,8 +21,8 @@ from typing import Any, NoReturn
 import numpy as np
 
 from features.errors import SourceError
-from features.utils.safe_read import reading
-from features.utils.subprocess_reader import read_in_subprocess
+from features.utils.readers.safe_read import reading
+from features.utils.readers.subprocess_reader import read_in_subprocess
 
 # Numbers and fixed-length strings. Object, record and datetime dtypes are rejected.
 _DTYPE = re.compile("[biufUS][0-9]{1,6}")

@@ -15,14 +15,14 @@ from typing import Any
 
 import numpy as np
 
-from features.datasets._file_facts import FileFacts
 from features.datasets.base import Split, Video
+from features.datasets.file_facts import FileFacts
 from features.datasets.formats.base import MAX_COORDINATE
-from features.datasets.formats.corrections import _was_misread_cached
+from features.datasets.formats.corrections import was_misread_cached
 from features.datasets.formats.unpickle import read_plain_pickle
 from features.errors import ConfigError, DatasetError, SourceError
 from features.store.digest import digest
-from features.utils.safe_read import reading
+from features.utils.readers.safe_read import reading
 
 # The role and name pattern of box files: `ped2_bboxes_test.npy`, but not `ped2_bboxes_test_classes.npy`.
 BOXES_ROLE = "boxes"
@@ -136,7 +136,7 @@ def input_digest(video: Video, role: str, content: str) -> str:
 def _input_digest(video: Video, role: str, content: str, facts: FileFacts) -> str:
     if content and role == POSES_ROLE:
         path = video.files.get(role, video.path if video.recording else None)
-        return digest("corrected poses", content) if path and _was_misread_cached(path, facts) else content
+        return digest("corrected poses", content) if path and was_misread_cached(path, facts) else content
     if not content or role != BOXES_ROLE or not in_shared_file(video):
         return content
     return digest("frames in a row", [content, video.before[role]]) if role in video.before else ""

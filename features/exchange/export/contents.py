@@ -16,10 +16,10 @@ from features.extract.objects.motion import DIRECTIONS
 from features.extract.objects.recipe import POSTURE, VELOCITY
 from features.extract.poses.table import IDS
 from features.extract.tracks.recipe import read_detections
+from features.store.arrays.lazy import LazyArray
+from features.store.arrays.table import OFFSETS
 from features.store.artifact import Artifact
-from features.store.lazy import LazyArray
 from features.store.library import Library
-from features.store.table import OFFSETS
 
 BLOCK_BYTES = 64 << 20
 # Per-pixel axes. They are moved last, as in OpenCV and in flow files.

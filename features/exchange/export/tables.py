@@ -10,10 +10,10 @@ import numpy as np
 
 from features.datasets.files import write_array
 from features.errors import ConfigError, PackageMissing
-from features.registry import nearest
-from features.utils._output_files import OutputFile
-from features.utils.atomic import atomic_write
-from features.utils.quoting import escape_formula
+from features.registry import did_you_mean
+from features.utils.files.atomic import atomic_write
+from features.utils.files.output_files import OutputFile
+from features.utils.text.quoting import escape_formula
 
 # A table as column name -> values. All columns have the same length.
 Columns = Mapping[str, np.ndarray]
@@ -25,14 +25,16 @@ CSV_BLOCK_ROWS = 16_384  # rows formatted at a time
 
 def require_format(name: str) -> None:
     """Raise ConfigError for an unknown format, and PackageMissing if it needs a package that is not installed."""
-    _require_listed(name, [*TABLE_SUFFIXES])
+    require_listed(name, [*TABLE_SUFFIXES])
     if name == "parquet":
         _import_pyarrow()
 
 
-def _require_listed(name: str, formats: Sequence[str]) -> None:
+def require_listed(name: str, formats: Sequence[str]) -> None:
     if name not in formats:
-        raise ConfigError(f"unknown table format {name!r}{nearest(name, formats)}; available: {', '.join(formats)}")
+        raise ConfigError(
+            f"unknown table format {name!r}{did_you_mean(name, formats)}; available: {', '.join(formats)}"
+        )
 
 
 def write_table(path: Path, columns: Columns, format_name: str) -> Path:

@@ -11,9 +11,9 @@ import yaml
 from features.exchange.publish.licences import hub_licence
 from features.exchange.publish.portable import ZARR, sort_packages
 from features.extract.pretrained.catalog import HUB_CONFIG, HUB_WEIGHTS, load_catalog
-from features.store._inspection.provenance import iter_weights
-from features.utils.formatting import format_count, format_size
-from features.utils.quoting import code_block, escape_markdown, quote_python, shell_command
+from features.store.inspection.provenance import iter_weights
+from features.utils.text.formatting import format_count, format_size
+from features.utils.text.quoting import code_block, escape_markdown, quote_python, shell_command
 
 # A Hugging Face Hub model pinned to a commit.
 HUB_MODEL = re.compile(r"([\w.-]+/[\w.-]+)@([0-9a-f]{40})")

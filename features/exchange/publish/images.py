@@ -8,8 +8,8 @@ from features.errors import ConfigError, Damaged
 from features.registry import find
 from features.store.layout import kind_of
 from features.store.library import Library
-from features.store.selection import select_by_names
-from features.utils.quoting import shell_command
+from features.store.lookup.selection import select_by_names
+from features.utils.text.quoting import shell_command
 
 if TYPE_CHECKING:
     from features.extract.feature import FeatureRecipe
@@ -57,8 +57,8 @@ def _undeclared_kinds(library: Library, names: Sequence[str]) -> list[str]:
 def _stored_features(library: Library, names: Sequence[str]) -> dict[str, set[str]]:
     """Return the keys of the stored per-video artifacts that `names` select, by kind, in alphabetical order."""
     stored: dict[str, set[str]] = defaultdict(set)
-    for root in library._named_runs:
-        for keys_by_name in select_by_names(root, names).features.values():
+    for manifest in library._named_runs:
+        for keys_by_name in select_by_names(manifest, names).features.values():
             for name, keys in keys_by_name.items():
                 kind = kind_of(name)
                 stored[kind].update(key for key in keys.values() if library.store.has(kind, key))

@@ -7,19 +7,19 @@ from pathlib import Path
 from shutil import rmtree
 
 from features.errors import StoreError
-from features.store._formats.checksums import require_seal
-from features.store._formats.codecs import PCODEC
-from features.store._formats.ranges import open_ranges
-from features.store._formats.zarr_zip import ZarrWriter
-from features.store._formats.zipped import ZipReader
-from features.store._sharing.remote import RemoteStore
-from features.store.arrays import chunk_shape
+from features.store.arrays.specs import chunk_shape
 from features.store.artifact import Artifact, read_artifact
 from features.store.commit import as_store_error
+from features.store.formats.checksums import require_seal
+from features.store.formats.codecs import PCODEC
+from features.store.formats.ranges import open_ranges
+from features.store.formats.zarr_zip import ZarrWriter
+from features.store.formats.zipped import ZipReader
 from features.store.layout import SUFFIXES, object_path
+from features.store.sharing.remote import RemoteStore
 from features.store.store import Store
-from features.utils.quoting import quote_python
-from features.utils.system import usable_cores
+from features.utils.process.system import usable_cores
+from features.utils.text.quoting import quote_python
 
 ZARR, HDF5 = frozenset({"zarr"}), frozenset({"h5py"})
 

@@ -6,11 +6,11 @@ from pathlib import Path
 from typing import Any
 
 from features.errors import StoreError
-from features.store._sharing.copying import ArtifactId
 from features.store.layout import kind_of
 from features.store.library import Library
 from features.store.manifest import Manifest
-from features.utils.quoting import csv_table
+from features.store.sharing.copying import ArtifactId
+from features.utils.text.quoting import csv_table
 
 # Column -> its Croissant type and description.
 COLUMNS = {
@@ -40,7 +40,7 @@ def video_rows(
     """
     roots = library.roots if roots is None else roots
     wanted = _group_artifacts(roots, files)
-    with_metadata = {dataset for root in library.roots for dataset, facts in root.facts.items() if facts}
+    with_metadata = {dataset for manifest in library.roots for dataset, facts in manifest.facts.items() if facts}
     covered = {artifact for dataset in with_metadata & wanted.keys() for artifact in chain(*wanted[dataset].values())}
     for dataset, by_feature in wanted.items():
         if dataset not in with_metadata and covered.issuperset(chain(*by_feature.values())):
@@ -48,7 +48,9 @@ def video_rows(
         if outdated := next((each for each in library._listings(dataset) if each.change), None):
             raise StoreError(outdated.outdated_message(outdated.change))  # it may name videos that were withdrawn
         for video in library.dataset(dataset).videos:
-            feature_names = [name for name in by_feature if any(root.key(dataset, video.id, name) for root in roots)]
+            feature_names = [
+                name for name in by_feature if any(manifest.key(dataset, video.id, name) for manifest in roots)
+            ]
             artifacts = {name: (kind_of(name), library.key(dataset, video.id, name) or "") for name in feature_names}
             paths = {
                 name: store_relative_path(files[artifact]) for name, artifact in artifacts.items() if artifact in files
@@ -62,8 +64,8 @@ def video_rows(
 def _group_artifacts(roots: Sequence[Manifest], files: Collection[ArtifactId]) -> dict[str, dict[str, set[ArtifactId]]]:
     """Group these artifacts by dataset and feature."""
     grouped: dict[str, dict[str, set[ArtifactId]]] = {}
-    for root in roots:
-        for dataset, listed in root.features.items():
+    for manifest in roots:
+        for dataset, listed in manifest.features.items():
             for name, keys in listed.items():
                 if selected := {(kind_of(name), key) for key in keys.values()}.intersection(files):
                     grouped.setdefault(dataset, {}).setdefault(name, set()).update(selected)

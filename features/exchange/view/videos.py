@@ -10,31 +10,31 @@ from features.config.schema import Config
 from features.datasets.base import Video
 from features.datasets.people import People
 from features.errors import ConfigError, NotStored
-from features.evaluate.events import _is_mostly_at_maximum
+from features.evaluate.events.ranking import is_mostly_at_maximum
 from features.evaluate.scores import Scores
-from features.exchange.export._frames import _load_index
+from features.exchange.export.frames import load_video_index
 from features.extract.poses.table import IDS, read_people
 from features.models.events import median_smooth
-from features.pipeline._planning.run_loader import open_dataset
-from features.pipeline._state.validation_videos import listed_with_validation
-from features.report._media.footage import Footage
-from features.report._media.predictions import VideoInfo, VideoPredictions, custom_classes
-from features.store._runs.trials import without_superseded
+from features.pipeline.planning.run_loader import open_dataset
+from features.pipeline.state.training.validation_videos import listed_with_validation
+from features.report.media.footage import Footage
+from features.report.media.predictions import VideoInfo, VideoPredictions, custom_classes
 from features.store.artifact import Artifact
 from features.store.layout import kind_of
 from features.store.library import Library
-from features.video._raw_streams.readings import reading_with_digest
+from features.store.runs.trials import without_superseded
 from features.video.index import VideoIndex
+from features.video.raw_streams.readings import reading_with_digest
 from features.video.sampling import Sampling
 from features.video.scan import open_scan_cache
 
 
 def find_listed_video(config: Config, dataset: str, video: str) -> Video | None:
     """Find a video in the config's dataset. Return None if the dataset name differs or the video is not listed."""
-    return _listed_videos(config, dataset).get(video)
+    return listed_videos(config, dataset).get(video)
 
 
-def _listed_videos(config: Config, dataset: str) -> dict[str, Video]:
+def listed_videos(config: Config, dataset: str) -> dict[str, Video]:
     listing = open_dataset(config)
     # Earlier releases named every folder dataset `folder`.
     if dataset not in (config.called(listing.name), config.given_name or listing.name):
@@ -47,7 +47,7 @@ def load_index(library: Library, video: Video) -> VideoIndex:
 
     Raises SourceError if the video cannot be read.
     """
-    return _load_index(open_scan_cache(library.store), video, source=None)
+    return load_video_index(open_scan_cache(library.store), video, source=None)
 
 
 @dataclass(frozen=True)
@@ -75,8 +75,8 @@ def open_video(
     """
     model = (scores or "")[len(dataset) + 1 :]
     scores_key = library.named_key(scores, "scores") if scores else None
-    roots = library._current_roots(dataset)
-    manifests = [root for root in roots if (scores, scores_key) in root.named.get("scores", {}).items()]
+    roots = library._current_manifests(dataset)
+    manifests = [manifest for manifest in roots if (scores, scores_key) in manifest.named.get("scores", {}).items()]
     own = manifests[0].features.get(dataset, {}) if manifests else {}
     kinds = dict.fromkeys(map(kind_of, [*own, *library.kinds(dataset)]))
     names = {kind: manifests[0].feature(model, kind) if manifests else kind for kind in kinds}
@@ -86,14 +86,14 @@ def open_video(
         for kind, key in keys.items()
         if key and library.store.has(kind, key)
     }
-    opened = _of_same_frames(opened)
+    opened = of_same_frames(opened)
     model_scores = Scores(stack.enter_context(library.read_named(scores, "scores"))) if scores else None
     footage = open_footage(library, dataset, video, opened, source)
     predictions = read_predictions(model_scores, footage.index.digest, model, footage.fps) if model_scores else None
     return StoredVideo(footage, read_annotations(opened, footage, predictions), opened)
 
 
-def _of_same_frames(opened: Mapping[str, Artifact]) -> dict[str, Artifact]:
+def of_same_frames(opened: Mapping[str, Artifact]) -> dict[str, Artifact]:
     """Keep the artifacts with the frames of the first. Those of another config may have another rate or size."""
     samplings = {kind: _sampling_of(artifact) for kind, artifact in opened.items()}
     first = next(filter(None, samplings.values()), None)
@@ -139,7 +139,7 @@ def select_scores(library: Library, dataset: str, video: str, model: str | None)
 def _score_names(library: Library, dataset: str) -> list[str]:
     """Return the names of a dataset's scores, newest config first, and in config order within each."""
     runs = without_superseded(library.roots)
-    names = dict.fromkeys(name for root in runs for name in root.named.get("scores", ()))
+    names = dict.fromkeys(name for manifest in runs for name in manifest.named.get("scores", ()))
     return [name for name in names if name.startswith(f"{dataset}/")]
 
 
@@ -156,7 +156,7 @@ def open_footage(
         raise ConfigError(
             f"{source_video.path} differs from the video stored as {dataset}/{video}; pass the original file"
         )
-    index = open_scan_cache(library.store)._with_start(source_video.path, index)
+    index = open_scan_cache(library.store).with_start(source_video.path, index)
     sampling = next(filter(None, map(_sampling_of, opened.values())), None) or _planned_sampling(
         library, dataset, video
     )
@@ -178,7 +178,7 @@ def read_annotations(
     boxes, poses = opened.get("boxes"), opened.get("poses")
     box_tracks, pose_tracks = _matching_tracks(opened, boxes), _matching_tracks(opened, poses)
     return VideoInfo(
-        footage._player_times,
+        footage.player_times,
         boxes.table("boxes") if boxes else None,
         np.asarray(box_tracks[IDS][:]) if box_tracks else None,
         read_people(poses, pose_tracks) if poses else People.nobody(),
@@ -210,5 +210,5 @@ def read_predictions(scores: Scores, source: str, model: str, fps: float) -> Vid
         scores.reasons,
         scores.measures(source),
         scores.outages(source),
-        _level=scores._level if _is_mostly_at_maximum(median_smooth(scores.frames(source), fps)) else np.inf,
+        _level=scores._level if is_mostly_at_maximum(median_smooth(scores.frames(source), fps)) else np.inf,
     )

@@ -16,11 +16,11 @@ from features.extract.adapters.openmmlab_config import (
     syntax_tree,
 )
 from features.extract.feature import BackendRecipe
-from features.extract.pretrained._search_path import candidate_paths
+from features.extract.pretrained.search_path import candidate_paths
 from features.extract.pretrained.weights import RANDOM_WEIGHTS, find_weights
-from features.extract.runtime._precision import Float32Precision
+from features.extract.runtime.precision import Float32Precision
 from features.recipe import Context, Weights
-from features.registry import nearest
+from features.registry import did_you_mean
 from features.store.digest import digest, file_digest
 
 __all__ = ["CONFIGS_DIR", "INSTALL_COMMAND", "OpenMMLabRecipe", "config_path", "find_config", "model_type"]
@@ -81,7 +81,7 @@ def find_config(name: Any, package: str, folders: Sequence[Path]) -> Weights:
         path = builtin.get(str(name))
         if path is None:
             raise ConfigError(
-                f"{package} has no config {name!r}{nearest(str(name), builtin)}; use a config name or a .py file"
+                f"{package} has no config {name!r}{did_you_mean(str(name), builtin)}; use a config name or a .py file"
             )
     return Weights(name=str(name), sha256=_config_digest(path), path=path.absolute())
 

@@ -22,15 +22,15 @@ import torch
 from torch import Tensor, nn
 
 from features.errors import PackageMissing, WeightsError
-from features.extract.adapters._roi_align import roi_align_forward
 from features.extract.adapters.openmmlab import INSTALL_COMMAND, config_path
+from features.extract.adapters.roi_align import roi_align_forward
 from features.extract.pretrained.checkpoints import surplus_parameters
 from features.extract.pretrained.weights import load_state_dict
 from features.extract.runtime.devices import Precision, inference
 from features.extract.runtime.networks import init_random
 from features.extract.runtime.torchvision_shim import import_torchvision
 from features.recipe import Weights
-from features.utils.safe_read import error_text
+from features.utils.readers.safe_read import error_text
 
 
 class OpenMMLabNetwork:

@@ -18,16 +18,16 @@ from urllib.parse import quote
 
 from features import installation
 from features.errors import ConfigError, MissingWeights, PackageMissing, WeightsError
-from features.extract.pretrained._hub_folders import is_of_one_commit, model_folders, reject_branch, split_commit
-from features.extract.pretrained._search_path import candidate_paths
 from features.extract.pretrained.catalog import HUB_CONFIG, HUB_PREFIX, HUB_WEIGHTS, hub_url
 from features.extract.pretrained.hub_cache import find_cached_model
+from features.extract.pretrained.hub_folders import is_of_one_commit, model_folders, reject_branch, split_commit
+from features.extract.pretrained.search_path import candidate_paths
 from features.extract.pretrained.weights import missing_allowed, weights_get_command
 from features.recipe import Context, Weights
-from features.registry import nearest
-from features.utils._environment import user_folder
-from features.utils.atomic import write_text
-from features.utils.safe_read import reading
+from features.registry import did_you_mean
+from features.utils.files.atomic import write_text
+from features.utils.process.environment import user_folder
+from features.utils.readers.safe_read import reading
 
 CONFIG, WEIGHTS = HUB_CONFIG, HUB_WEIGHTS
 
@@ -195,7 +195,7 @@ def _query_config(name: str) -> dict[str, Any]:
         return dict(json.loads(cache_file.read_text(encoding="utf-8")))
     config = _query_subprocess(name)
     if isinstance(config, list):
-        raise ConfigError(f"timm has no model {name!r}{nearest(name, config)}, and there is no such folder")
+        raise ConfigError(f"timm has no model {name!r}{did_you_mean(name, config)}, and there is no such folder")
     with suppress(OSError):
         write_text(cache_file, json.dumps(config))
     return config

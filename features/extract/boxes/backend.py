@@ -9,9 +9,9 @@ from typing import ClassVar
 import numpy as np
 from pydantic import Field
 
-from features.extract._costs import DETECTION_SECONDS, weights_megabytes
+from features.extract.costs import DETECTION_SECONDS, weights_megabytes
 from features.extract.feature import BackendRecipe, VideoInput
-from features.store.invariants import NO_INFINITY, Invariant, probability_invariant
+from features.store.arrays.invariants import NO_INFINITY, Invariant, probability_invariant
 
 COLUMNS = ("x1", "y1", "x2", "y2", "score", "label", "origin")
 TYPICAL_BOXES_PER_FRAME = 12  # per frame, for size estimates

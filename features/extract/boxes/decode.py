@@ -10,8 +10,8 @@ from itertools import islice
 import cv2
 import numpy as np
 
-from features.extract._planes import to_planes
-from features.extract.boxes._crowds import unsuppressed_rows
+from features.extract.boxes.crowds import unsuppressed_rows
+from features.extract.planes import to_planes
 
 PAD_VALUE = 114
 STRIDES = (8, 16, 32)

@@ -9,19 +9,6 @@ import numpy as np
 from pydantic import Field, field_validator
 
 from features.errors import ConfigError, UserCodeError
-from features.extract._row_sizes import BOX_ROWS, RowArray, RowPerObject
-from features.extract._user_function import UserFunctionRecipe
-from features.extract.boxes._classes import ONLY, chosen_labels, keep_labels, require_classes, takes_only
-from features.extract.boxes._crowds import requiring_boxes
-from features.extract.boxes._tiling.missed_people import (
-    PROBE,
-    PROBE_FRAMES,
-    PeopleProbe,
-    finer_tile,
-    probe_statistics,
-    probed_frames,
-)
-from features.extract.boxes._tiling.tiles import DEFAULT_TILE_SCORE, MIN_TILE, Tiling, supports_tiles
 from features.extract.boxes.backend import (
     COCO80,
     COLUMNS,
@@ -35,19 +22,32 @@ from features.extract.boxes.backend import (
     blocks_with_neighbours,
     box_invariants,
 )
+from features.extract.boxes.classes import ONLY, chosen_labels, keep_labels, require_classes, takes_only
+from features.extract.boxes.crowds import requiring_boxes
 from features.extract.boxes.detectors import DETECTORS
 from features.extract.boxes.presets import PRESETS, preset_backends, preset_thresholds
 from features.extract.boxes.select import DetectionFilter
+from features.extract.boxes.tiling.missed_people import (
+    PROBE,
+    PROBE_FRAMES,
+    PeopleProbe,
+    finer_tile,
+    probe_statistics,
+    probed_frames,
+)
+from features.extract.boxes.tiling.tiles import DEFAULT_TILE_SCORE, MIN_TILE, Tiling, supports_tiles
 from features.extract.cuts import Cuts
 from features.extract.feature import Extractor, Machine, Progress, VideoInput, frames_per_block
 from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
-from features.extract.parameters import _with_precision, parse_entry, validate_options
+from features.extract.parameters import parse_entry, validate_options, with_precision
 from features.extract.pretrained.export_advice import reject_checkpoint_entry
+from features.extract.row_sizes import BOX_ROWS, RowArray, RowPerObject
+from features.extract.user_function import UserFunctionRecipe
 from features.recipe import Context
 from features.registry import find, names
+from features.store.arrays.invariants import Invariant
+from features.store.arrays.table import TableWriter
 from features.store.artifact import Artifact, ArtifactWriter
-from features.store.invariants import Invariant
-from features.store.table import TableWriter
 from features.validation import require_known
 
 LOGGER = logging.getLogger(__name__)
@@ -189,7 +189,7 @@ class BoxesRecipe(FrameBasedRecipe, RowPerObject):
             raise ConfigError("boxes: neither a detector nor motion is set; choose a preset, e.g. boxes: motion")
         keep = _resolve_keep(detector, preset_thresholds(preset, context.dataset), entry)
         parts = {"frames": input_frames_recipe(context), "detector": detector, "motion": motion, "keep": keep}
-        parts |= _with_precision("boxes", {"detector": detector}, precision)
+        parts |= with_precision("boxes", {"detector": detector}, precision)
         parts |= _resolve_tiles(detector, entry)
         recipe = validate_options(cls, "boxes", parts | {ONLY: entry.get(ONLY)})
         if detector and recipe.only:

@@ -9,8 +9,8 @@ from pydantic import Field
 
 from features.errors import ConfigError
 from features.extract.adapters import huggingface
-from features.extract.boxes._classes import chosen_labels, keep_labels
 from features.extract.boxes.backend import DETECTOR, BoxBackend, BoxBackendRecipe, FrameBlock
+from features.extract.boxes.classes import chosen_labels, keep_labels
 from features.extract.feature import Machine
 from features.extract.pretrained.weights import is_placeholder
 from features.extract.runtime.devices import inference

@@ -8,10 +8,10 @@ import numpy as np
 
 from features.datasets.base import Video
 from features.errors import SourceError
-from features.extract._costs import CLIP_SECONDS
+from features.extract.clips.preprocessing.view import View
 from features.extract.clips.table import ClipRows, ClipsWriter
 from features.extract.clips.value_statistics import ClipStatistics
-from features.extract.clips.view import View
+from features.extract.costs import CLIP_SECONDS
 from features.extract.feature import BackendRecipe, Extractor, Progress, VideoInput
 from features.store.artifact import ArtifactWriter
 

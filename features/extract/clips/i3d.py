@@ -5,7 +5,7 @@ from typing import ClassVar, Literal, Self
 
 from pydantic import Field, model_validator
 
-from features.extract.clips.network import WEIGHTS_FIELDS, Embed, NetworkRecipe, with_shape_advice
+from features.extract.clips.networks.base import WEIGHTS_FIELDS, Embed, NetworkRecipe, with_shape_advice
 from features.extract.runtime.devices import Precision
 
 I3dVariant = Literal["slash", "port_head", "port_old"]
@@ -57,7 +57,7 @@ class I3dRecipe(NetworkRecipe):
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """Load the networks. They raise SourceError for clips that are too short or of the wrong size."""
-        from features.extract.clips._networks.inception import load_embedder
+        from features.extract.clips.networks.inception import load_embedder
 
         advice = "use 16 frames of 224 x 224, or set pooling: mean, which also accepts other sizes"
         return {

@@ -9,7 +9,7 @@ import numpy as np
 from pydantic import Field
 
 from features.errors import PackageMissing, WeightsError
-from features.extract.clips.network import Embed, NetworkRecipe
+from features.extract.clips.networks.base import Embed, NetworkRecipe
 from features.extract.runtime.devices import Precision, inference
 from features.recipe import Weights
 

@@ -5,7 +5,7 @@ from math import gcd
 
 import numpy as np
 
-from features.extract.clips._preprocessing.clip_indices import ClipIndices
+from features.extract.clips.preprocessing.clip_indices import ClipIndices
 from features.extract.clips.table import FEATURES, START, STOP, VALID
 from features.extract.clips.value_statistics import ClipStatistics
 from features.extract.cuts import Cuts

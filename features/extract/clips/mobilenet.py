@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
-from features.extract.clips.network import Embed, NetworkRecipe
-from features.extract.runtime._precision import Float32Precision
+from features.extract.clips.networks.base import Embed, NetworkRecipe
+from features.extract.runtime.precision import Float32Precision
 from features.recipe import Weights
 
 PRETRAINED_WEIGHTS = "mobilenet_v2_imagenet.pt"

@@ -51,7 +51,7 @@ class ClipPreset:
     """A published clip feature pipeline.
 
     backend  name of the network's backend
-    view     input preprocessing: parameters of `features.extract.clips.view.View`
+    view     input preprocessing: parameters of `features.extract.clips.preprocessing.view.View`
     network  parameters of the network
     vectors  the flow that the authors used, as a `flow` config entry
     source   where the settings come from

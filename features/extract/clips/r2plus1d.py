@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 from typing import ClassVar
 
-from features.extract.clips.network import Embed, NetworkRecipe
-from features.extract.runtime._precision import Float32Precision
+from features.extract.clips.networks.base import Embed, NetworkRecipe
+from features.extract.runtime.precision import Float32Precision
 
 
 class R2Plus1dRecipe(NetworkRecipe):
@@ -22,7 +22,7 @@ class R2Plus1dRecipe(NetworkRecipe):
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """Load the network without its classifier."""
-        from features.extract.clips._networks.r2plus1d_network import R2Plus1d
+        from features.extract.clips.networks.r2plus1d_network import R2Plus1d
         from features.extract.runtime.accelerate import optimize_for_inference
         from features.extract.runtime.networks import NumpyRunner, build_network
 

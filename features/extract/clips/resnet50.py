@@ -5,7 +5,7 @@ from typing import ClassVar
 
 from pydantic import Field
 
-from features.extract.clips.network import Embed, NetworkRecipe
+from features.extract.clips.networks.base import Embed, NetworkRecipe
 from features.extract.runtime.devices import Precision
 
 
@@ -31,8 +31,8 @@ class ResNet50Recipe(NetworkRecipe):
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """Load the network without its classifier."""
-        from features.extract.clips._networks.resnet3d import ResNet3d
-        from features.extract.clips._networks.resnet3d_weights import read_parameters
+        from features.extract.clips.networks.resnet3d import ResNet3d
+        from features.extract.clips.networks.resnet3d_weights import read_parameters
         from features.extract.runtime.accelerate import optimize_for_inference
         from features.extract.runtime.networks import NumpyRunner, build_network
 

@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 from typing import ClassVar
 
-from features.extract.clips.network import Embed, NetworkRecipe, with_shape_advice
-from features.extract.runtime._precision import Float32Precision
+from features.extract.clips.networks.base import Embed, NetworkRecipe, with_shape_advice
+from features.extract.runtime.precision import Float32Precision
 
 
 class S3dRecipe(NetworkRecipe):
@@ -24,7 +24,7 @@ class S3dRecipe(NetworkRecipe):
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """Load the network. It raises SourceError for clips that are too short or of an unsupported size."""
-        from features.extract.clips._networks.inception import average_pool
+        from features.extract.clips.networks.inception import average_pool
         from features.extract.runtime.accelerate import optimize_for_inference
         from features.extract.runtime.networks import NumpyRunner, build_network
         from features.extract.runtime.torchvision_shim import import_torchvision

@@ -5,9 +5,9 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from features.store.arrays import ArraySpec
+from features.store.arrays.lazy import LazyArray
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
-from features.store.lazy import LazyArray
 
 FEATURES, START, STOP, VALID = "features", "start", "stop", "valid"
 _CHUNK_VALUES = 20_480  # one clip of ten crops, so that reading a random clip decodes little else

@@ -8,7 +8,6 @@ import numpy as np
 from pydantic import Field
 
 from features.errors import ConfigError, _FeatureMissing
-from features.extract._row_sizes import BOX_ROWS, RowArray, RowPerObject
 from features.extract.boxes.backend import COLUMNS, DETECTOR, TYPICAL_BOXES_PER_FRAME
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.cubes.crop import Border, crop_cubes, is_nonempty, sliding_windows
@@ -18,11 +17,12 @@ from features.extract.flow.backend import FILL_VALUE, frame_flows
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
 from features.extract.parameters import validate_options
+from features.extract.row_sizes import BOX_ROWS, RowArray, RowPerObject
 from features.recipe import Context
-from features.store._chunks.tables import with_small_chunks
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
+from features.store.arrays.table import TableWriter
 from features.store.artifact import Artifact, ArtifactWriter
-from features.store.table import TableWriter
+from features.store.chunks.tables import with_small_chunks
 from features.validation import require_known
 
 PRESETS: dict[str, dict[str, Any]] = {

@@ -14,7 +14,7 @@ from torch import Tensor, nn
 from torch.nn import functional
 
 from features.extract.feature import Machine
-from features.extract.flow.backend import PairBackend, _convert_colour
+from features.extract.flow.backend import PairBackend, convert_colour
 from features.extract.flow.flownet2 import FlowNet2Recipe
 from features.extract.runtime.accelerate import optimize_for_inference
 from features.extract.runtime.devices import inference, without_autocast
@@ -281,7 +281,7 @@ class FlowNet2Backend(PairBackend):
 
     def encode(self, frames: np.ndarray) -> Sequence[np.ndarray]:
         """Reorder the channels of the frames according to the recipe."""
-        return list(_convert_colour(frames, self.colour))
+        return list(convert_colour(frames, self.colour))
 
     def match(self, first: Sequence[np.ndarray], second: Sequence[np.ndarray]) -> np.ndarray:
         """Compute the flow of each pair, float32 (n, 2, height, width)."""

@@ -63,7 +63,7 @@ class Tvl1Recipe(FlowRecipe):
 
 
 class Tvl1Backend(GrayBackend):
-    """The backend that runs `cv2.optflow.DualTVL1OpticalFlow`, or the kernels of `_tvl1`."""
+    """The backend that runs `cv2.optflow.DualTVL1OpticalFlow`, or the kernels of `tvl1_kernels`."""
 
     min_side: ClassVar[int] = 16
     _compiled: Any = None
@@ -81,7 +81,7 @@ class Tvl1Backend(GrayBackend):
 def _compile_variant(variant: str) -> Any:
     """Return a variant's estimator after a first call, so that compiling does not count as a video's time."""
     try:
-        from features.extract.flow._tvl1.pyramid import VARIANTS
+        from features.extract.flow.tvl1_kernels.pyramid import VARIANTS
     except ImportError as error:  # numba rejects a NumPy that is newer than itself
         raise _numba_error(variant, f"does not load ({' '.join(str(error).split())})") from None
     blank = np.zeros((32, 32), np.uint8)  # has several levels, so every kernel runs

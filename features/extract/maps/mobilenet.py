@@ -5,7 +5,7 @@ from typing import Any, ClassVar, Self
 
 from features.extract.clips.mobilenet import PRETRAINED_WEIGHTS, build_mobilenet, load_mobilenet_parameters
 from features.extract.maps.recipe import MapsNetwork, MapsRecipe
-from features.extract.runtime._precision import Float32Precision
+from features.extract.runtime.precision import Float32Precision
 from features.recipe import Context
 
 # Stride -> number of blocks up to and including the last one with that stride.

@@ -15,9 +15,9 @@ from features.extract.pretrained.weights import RANDOM_WEIGHTS, find_weights
 from features.extract.runtime.packed import PackedBatch, accepts_packed, normalise
 from features.recipe import Context, Weights
 from features.registry import find
-from features.store.arrays import ArraySpec
+from features.store.arrays.invariants import Invariant
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import ArtifactWriter
-from features.store.invariants import Invariant
 
 Channels = tuple[float, float, float]
 # Maps float32 images (n, 3, height, width) to float32 feature maps (n, channels, height / stride, width / stride).

@@ -6,10 +6,10 @@ from typing import Any, ClassVar, Self
 from pydantic import Field
 
 from features.errors import ConfigError
-from features.extract._costs import weights_megabytes
 from features.extract.adapters import timm_models
+from features.extract.costs import weights_megabytes
 from features.extract.maps.recipe import MapsNetwork, MapsRecipe
-from features.extract.runtime._precision import Float32Precision
+from features.extract.runtime.precision import Float32Precision
 from features.recipe import Context
 
 # CPU seconds per megabyte of weights and megapixel. Within a factor of two for ResNet-18 and VGG16.

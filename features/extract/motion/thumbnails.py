@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 
 from features.extract.frames.stored import decode_jpeg, encode_jpeg
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 
 THUMBNAILS_PER_SECOND = 2

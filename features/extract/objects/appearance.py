@@ -7,10 +7,10 @@ import numpy as np
 
 from features.errors import ConfigError, MissingWeights
 from features.extract.boxes.recipe import OFF_VALUES
-from features.extract.clips._preprocessing.transforms import resize_image
-from features.extract.clips.network import NetworkRecipe
+from features.extract.clips.networks.base import NetworkRecipe
+from features.extract.clips.preprocessing.transforms import resize_image
+from features.extract.clips.preprocessing.view import Resize, ResizeFilter, View
 from features.extract.clips.recipe import ClipsRecipe
-from features.extract.clips.view import Resize, ResizeFilter, View
 from features.extract.cubes.crop import crop_bounds
 from features.recipe import Context
 

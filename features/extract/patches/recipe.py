@@ -9,17 +9,17 @@ import numpy as np
 from pydantic import Field
 
 from features.errors import ConfigError
-from features.extract._costs import PATCHES_SECONDS
 from features.extract.adapters import huggingface
+from features.extract.costs import PATCHES_SECONDS
 from features.extract.feature import Extractor, FeatureRecipe, Machine, Progress, VideoInput
 from features.extract.motion.recipe import MotionRecipe
 from features.extract.motion.thumbnails import CLOCK_TOLERANCE, read_thumbnails
 from features.extract.parameters import validate_options
 from features.extract.patches.stored import PATCHES, START, quantise
 from features.extract.pretrained.weights import is_placeholder
-from features.extract.runtime._precision import Float32Precision
+from features.extract.runtime.precision import Float32Precision
 from features.recipe import Context, Weights
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import ArtifactWriter
 from features.validation import require_known
 from features.video.sampling import exact_seconds

@@ -15,16 +15,16 @@ from features.datasets.annotations.object_masks import (
 )
 from features.datasets.keypoints import to_openpose18
 from features.errors import DatasetError, SourceError, _FeatureMissing
-from features.extract._row_sizes import RowArray, RowPerObject
 from features.extract.feature import Extractor, FeatureRecipe, PlainRecipe, Progress, VideoInput
 from features.extract.parameters import validate_options
 from features.extract.poses.recipe import PosesRecipe
 from features.extract.poses.table import JOINTS, POSES
+from features.extract.row_sizes import RowArray, RowPerObject
 from features.recipe import Context
-from features.store._chunks.tables import with_small_chunks
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
+from features.store.arrays.table import Table
 from features.store.artifact import ArtifactWriter
-from features.store.table import Table
+from features.store.chunks.tables import with_small_chunks
 from features.validation import require_known
 
 ABNORMAL_JOINTS = "abnormal_joints"

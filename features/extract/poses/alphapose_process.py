@@ -13,7 +13,7 @@ from pathlib import Path
 import psutil
 
 from features.errors import Transient
-from features.utils.system import wrap_kill_with_parent
+from features.utils.process.system import wrap_kill_with_parent
 
 LOGGER = logging.getLogger(__name__)
 

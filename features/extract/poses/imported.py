@@ -16,11 +16,11 @@ from features.datasets.people import People, to_zero_based, validate_poses
 from features.errors import SourceError
 from features.extract.feature import VideoInput, precomputed_files
 from features.extract.frames.alignment import Coordinates, require_pixel_corners, transform_for_points, upright_boxes
-from features.extract.poses._origin import clear_scored_origins
 from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe, sample_people
+from features.extract.poses.origin import clear_scored_origins
 from features.recipe import Context
 from features.registry import require_name
-from features.utils.formatting import format_count
+from features.utils.text.formatting import format_count
 from features.video.rate import constant_rate_numbers
 from features.video.source import list_frames, list_images
 

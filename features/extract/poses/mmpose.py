@@ -11,8 +11,8 @@ from features.errors import ConfigError, WeightsError
 from features.extract.adapters.openmmlab import OpenMMLabRecipe, config_path, model_type
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import Machine, VideoInput
-from features.extract.poses._box_input import OptionalBoxesRecipe
-from features.extract.poses.backend import FramePoses, PoseBackend, _estimate_in_frames
+from features.extract.poses.backend import FramePoses, PoseBackend, estimate_in_frames
+from features.extract.poses.box_input import OptionalBoxesRecipe
 from features.extract.poses.top_down import CROPS_PER_FRAME, Origins, estimate_in_boxes
 from features.recipe import Context
 
@@ -112,7 +112,7 @@ class MmposeOneStage(_Mmpose):
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
         """Yield each frame's poses by descending box score, keeping one block of frames in memory."""
-        return _estimate_in_frames(video, self.machine, self.machine.batch, self.persons)
+        return estimate_in_frames(video, self.machine, self.machine.batch, self.persons)
 
     def persons(self, frames: Sequence[np.ndarray]) -> list[tuple[np.ndarray, np.ndarray]]:
         """Return boxes (k, 5) and keypoints (k, 17, 3) in frame pixels for each RGB frame (h, w, 3)."""

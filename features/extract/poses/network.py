@@ -6,8 +6,8 @@ import numpy as np
 from pydantic import field_validator
 
 from features.errors import WeightsError
-from features.extract._planes import to_planes
 from features.extract.feature import Machine
+from features.extract.planes import to_planes
 from features.extract.poses.backend import PoseBackendRecipe
 from features.extract.pretrained.weights import weights_path
 from features.extract.runtime.onnx_session import FLOAT_INPUTS, OnnxFileRecipe, Size, open_session, run_padded

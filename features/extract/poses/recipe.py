@@ -6,8 +6,7 @@ from typing import Any, ClassVar
 import numpy as np
 
 from features.errors import ConfigError
-from features.extract._costs import POSE_SECONDS, weights_megabytes
-from features.extract._row_sizes import RowArray, RowPerObject
+from features.extract.costs import POSE_SECONDS, weights_megabytes
 from features.extract.cuts import Cuts
 from features.extract.feature import Machine, VideoInput, frames_per_block
 from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
@@ -16,10 +15,11 @@ from features.extract.poses.backend import PoseBackendRecipe, PoseStatistics
 from features.extract.poses.presets import PRESETS
 from features.extract.poses.table import BOX, COLUMNS, POSES
 from features.extract.pretrained.export_advice import reject_checkpoint_entry
+from features.extract.row_sizes import RowArray, RowPerObject
 from features.recipe import Context
 from features.registry import find, names
+from features.store.arrays.invariants import NO_INFINITY, Invariant, probability_invariant
 from features.store.artifact import Artifact, ArtifactWriter
-from features.store.invariants import NO_INFINITY, Invariant, probability_invariant
 from features.validation import require_known
 
 TYPICAL_PEOPLE_PER_FRAME = 6

@@ -13,10 +13,10 @@ from pydantic import Field
 
 from features.datasets.keypoints import COCO17
 from features.errors import WeightsError
-from features.extract.boxes._crowds import DEFAULT_LIMIT, UNCAPPED_DECODER, check_dropped, max_candidates
+from features.extract.boxes.crowds import DEFAULT_LIMIT, UNCAPPED_DECODER, check_dropped, max_candidates
 from features.extract.boxes.decode import letterbox, non_max_suppression
 from features.extract.feature import Machine, VideoInput
-from features.extract.poses.backend import FramePoses, PoseBackend, _estimate_in_frames
+from features.extract.poses.backend import FramePoses, PoseBackend, estimate_in_frames
 from features.extract.poses.network import Channels, PoseNetwork, PoseNetworkRecipe
 from features.recipe import Context
 
@@ -66,7 +66,7 @@ class Rtmo(PoseBackend):
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
         """Yield each frame's poses by descending box score, keeping one block of frames in memory."""
-        return _estimate_in_frames(video, self.machine, self.batch, self.persons)
+        return estimate_in_frames(video, self.machine, self.batch, self.persons)
 
     def persons(self, frames: Sequence[np.ndarray]) -> list[tuple[np.ndarray, np.ndarray]]:
         """Return boxes (k, 5) and keypoints (k, 17, 3) in frame pixels for up to `batch` RGB frames (h, w, 3).

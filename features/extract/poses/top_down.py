@@ -55,11 +55,11 @@ def estimate_in_boxes(
 ) -> Iterator[FramePoses]:
     """Yield each frame's poses in the order of its boxes. Frames are read in blocks, and only if they have a person."""
     table = video.upstream["boxes"].table("boxes")
-    has_people = np.array([len(_person_boxes(recipe, table.frame(frame))) > 0 for frame in range(table.frames)])
+    has_people = np.array([len(person_boxes(recipe, table.frame(frame))) > 0 for frame in range(table.frames)])
     nobody = pose_rows(np.empty((0, 5)), np.empty((0, len(COCO17), 3)))
     done = 0
     for numbers, frames in _needed_blocks(video, frames_per_block(video.height, video.width, batch), has_people):
-        boxes = [_person_boxes(recipe, table.frame(number)) for number in numbers]
+        boxes = [person_boxes(recipe, table.frame(number)) for number in numbers]
         for number, rows, joints in zip(numbers, boxes, persons(frames, boxes), strict=True):
             yield from repeat((nobody, None), number - done)
             yield pose_rows(rows, joints), None
@@ -85,7 +85,7 @@ def _needed_blocks(video: VideoInput, rows: int, needed: np.ndarray) -> Iterator
         next(frames, None)  # the decoder finishes its checks, and can then be reused
 
 
-def _person_boxes(recipe: TopDownSettings, boxes: np.ndarray) -> np.ndarray:
+def person_boxes(recipe: TopDownSettings, boxes: np.ndarray) -> np.ndarray:
     """Select the rows of a `boxes` table that a recipe estimates poses in."""
     detector = recipe.boxes and recipe.boxes.detector
     return select_person_boxes(boxes, recipe.origins, recipe.min_score, detector.person if detector else None)

@@ -15,8 +15,8 @@ from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendR
 from features.extract.poses.top_down import (
     CROPS_PER_FRAME,
     Origins,
-    _person_boxes,
     estimate_in_boxes,
+    person_boxes,
     require_boxes,
     require_origins,
 )
@@ -44,7 +44,7 @@ class TransformersPoseRecipe(huggingface.HubRecipe, PoseBackendRecipe):
     min_score: float = Field(0.3, ge=0, le=1)
 
     def _count_people(self, boxes: np.ndarray) -> int:
-        return len(_person_boxes(self, boxes))
+        return len(person_boxes(self, boxes))
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:

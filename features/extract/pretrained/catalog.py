@@ -9,8 +9,8 @@ from pathlib import Path, PurePath
 import yaml
 from pydantic import BaseModel, ConfigDict
 
-from features.registry import nearest
-from features.utils.urls import redact
+from features.registry import did_you_mean
+from features.utils.text.urls import redact
 
 # Prefix of a Hugging Face Hub model name, as in timm.
 HUB_PREFIX = "hf-hub:"
@@ -105,7 +105,7 @@ def find_catalog_entry(name: str) -> CatalogEntry | None:
     return load_catalog().get(PurePath(name).name)
 
 
-def _labelled_name(name: str) -> str:
+def labelled_name(name: str) -> str:
     """Return a file's name for a table or an error, with a note if it serves only a user's own function."""
     entry = find_catalog_entry(name)
     return f"{name} ({entry.note})" if entry and entry.note.startswith("no built-in backend") else name
@@ -123,7 +123,7 @@ def suggest_weights(name: str, catalogue: Collection[str] = ()) -> str:
     same_format = [known for known in longer if known.endswith(file.suffix)]
     if candidates := same_format or longer:
         return f" (did you mean {candidates[0]!r}?)"
-    return nearest(file.name, catalogue)
+    return did_you_mean(file.name, catalogue)
 
 
 def hub_url(model: str) -> str:

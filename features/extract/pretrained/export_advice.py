@@ -4,9 +4,9 @@ import shlex
 from collections.abc import Mapping
 from typing import Any
 
-from features._user_code.references import is_reference
 from features.errors import ConfigError
 from features.registry import names
+from features.user_code.references import is_reference
 
 
 def export_command(checkpoint: str) -> str:

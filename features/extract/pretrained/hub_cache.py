@@ -26,10 +26,10 @@ def find_cached_model(name: str, revision: str = "") -> Path | None:
 
     `revision` defaults to the commit pinned in the catalog, or else `main`.
     """
-    repository = _repository(name)
+    repository = repository_folder(name)
     pinned = [HUB_MODELS[name].revision] if name in HUB_MODELS else []
     for wanted in [revision] if revision else [*pinned, "main"]:
-        commit = next(iter(_read_words(repository / "refs" / wanted)), wanted)
+        commit = next(iter(read_words(repository / "refs" / wanted)), wanted)
         with suppress(OSError):
             for snapshot in sorted((repository / "snapshots").iterdir()):
                 if snapshot.name.startswith(commit) and is_complete(snapshot):
@@ -52,29 +52,29 @@ def read_commit(folder: Path) -> str:
     """Return the commit that a model folder was downloaded from; "" if it is unknown."""
     if folder.parent.name == "snapshots" and folder.parent.parent.name.startswith("models--"):
         return folder.name
-    return next(iter(_read_words(_metadata_path(folder / HUB_CONFIG)) or _read_words(folder / COMMIT_FILE)), "")
+    return next(iter(read_words(metadata_path(folder / HUB_CONFIG)) or read_words(folder / COMMIT_FILE)), "")
 
 
 def read_file_commit(path: Path) -> str:
     """Return the commit from which one file was downloaded to a plain folder; "" if it is unknown."""
-    return next(iter(_read_words(_metadata_path(path))), "")
+    return next(iter(read_words(metadata_path(path))), "")
 
 
 def published_sha256(path: Path) -> str:
     """Return the sha256 that the Hub reported when a large file was downloaded to a plain folder, or ""."""
-    return next((etag for etag in _read_words(_metadata_path(path))[1:2] if len(etag) == 64), "")
+    return next((etag for etag in read_words(metadata_path(path))[1:2] if len(etag) == 64), "")
 
 
-def _is_as_downloaded(path: Path) -> bool:
+def is_as_downloaded(path: Path) -> bool:
     """Return whether the client wrote a file to a plain folder, and nobody has changed it since."""
     if sha256 := published_sha256(path):
         return file_digest(path) == sha256
     with suppress(IndexError, ValueError):
-        return path.stat().st_mtime <= float(_read_words(_metadata_path(path))[2])
+        return path.stat().st_mtime <= float(read_words(metadata_path(path))[2])
     return False
 
 
-def _repository(name: str) -> Path:
+def repository_folder(name: str) -> Path:
     return _cache_folder() / f"models--{name.replace('/', '--')}"
 
 
@@ -86,12 +86,12 @@ def _cache_folder() -> Path:
     return Path(os.path.expanduser(os.path.expandvars(folder)))  # noqa: PTH111 - Path's method raises without a home
 
 
-def _metadata_path(path: Path) -> Path:
+def metadata_path(path: Path) -> Path:
     """Return the path of the client's download record, which holds the commit, ETag and time."""
     return path.parent / ".cache" / "huggingface" / "download" / f"{path.name}.metadata"
 
 
-def _read_words(path: Path) -> list[str]:
+def read_words(path: Path) -> list[str]:
     with suppress(OSError, UnicodeDecodeError):
         return path.read_text(encoding="utf-8").split()
     return []

@@ -7,8 +7,8 @@ from typing import Literal, NamedTuple
 
 from features.extract.pretrained.catalog import CatalogEntry
 from features.store.digest import file_digest
-from features.utils.formatting import format_size
-from features.utils.safe_read import LFS_POINTER_PREFIX
+from features.utils.readers.safe_read import LFS_POINTER_PREFIX
+from features.utils.text.formatting import format_size
 
 _MARKUP = re.compile(rb"(\xef\xbb\xbf)?\s*<(!doctype|!--|\?xml|[a-z][a-z0-9]*[\s/>])", re.I)
 # The plain-text responses of GitHub, the Hub and proxies, which `curl -o` saves like a file.

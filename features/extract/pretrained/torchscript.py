@@ -15,7 +15,7 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from features.utils._signal_errors import raise_if_from_handler
+from features.utils.process.signal_errors import raise_if_from_handler
 
 # torch storage class -> NumPy dtype.
 _STORAGE_DTYPES = {

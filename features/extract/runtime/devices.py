@@ -12,10 +12,10 @@ from typing import Literal
 
 from features.errors import ConfigError
 from features.extract.feature import Machine
-from features.extract.runtime._fallbacks import record_fallback
-from features.extract.runtime._precision import INFERENCE_LOCK, ieee_float32, warn_of_emulated_bfloat16
-from features.extract.runtime.gpu_check import DRIVER_FILES, _test_device, _test_in_subprocess, cuda_problem
+from features.extract.runtime.fallbacks import record_fallback
+from features.extract.runtime.gpu_check import DRIVER_FILES, cuda_problem, test_device, test_in_subprocess
 from features.extract.runtime.gpus import acquire_gpu
+from features.extract.runtime.precision import INFERENCE_LOCK, ieee_float32, warn_of_emulated_bfloat16
 
 # Frames per forward pass. A GPU needs large batches to stay busy; on a CPU, more than a few overflow the caches.
 BATCH_SIZES = {"cpu": 4, "cuda": 16}
@@ -38,7 +38,7 @@ def configure_machine(device: str, threads: int, *, for_subprocess: bool = False
     chosen = _select_device(device)
     set_num_threads(threads)
     machine = Machine(chosen, BATCH_SIZES[chosen.partition(":")[0]], required=device != "auto")
-    test = _test_in_subprocess if for_subprocess else _test_device
+    test = test_in_subprocess if for_subprocess else test_device
     if chosen != "cpu" and (failure := test(chosen)):
         fall_back_to_cpu(machine, *failure)
         return Machine("cpu", BATCH_SIZES["cpu"], required=False)

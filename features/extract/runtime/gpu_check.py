@@ -7,9 +7,9 @@ import sys
 import warnings
 from pathlib import Path
 
-from features._user_code.import_path import inherited_path
 from features.errors import ConfigError
-from features.utils.system import reports_out_of_memory
+from features.user_code.import_path import inherited_path
+from features.utils.process.system import reports_out_of_memory
 
 # One of these exists if the system has a usable GPU: NVIDIA's driver on Linux, and its bridge in WSL.
 DRIVER_FILES = ("/dev/nvidiactl", "/dev/dxg")
@@ -17,8 +17,8 @@ INSTALL_CUDA12_HINT = "install the CUDA 12 build: make setup TORCH=cuda12"
 _TEST_CODE = """\
 import json, sys
 sys.path[:] = json.loads(sys.argv[1])
-from features.extract.runtime.gpu_check import _test_device
-print("\\nfailure:", json.dumps(_test_device(sys.argv[2])))
+from features.extract.runtime.gpu_check import test_device
+print("\\nfailure:", json.dumps(test_device(sys.argv[2])))
 """
 
 
@@ -47,10 +47,10 @@ def cuda_problem(drivers: tuple[str, ...] = DRIVER_FILES) -> str:
 
 def device_problem(device: str) -> str:
     """Test a device with a matrix multiplication and a convolution. Return the failure and its remedy, or ""."""
-    return "; ".join(_test_device(device) or ())
+    return "; ".join(test_device(device) or ())
 
 
-def _test_device(device: str) -> tuple[str, str] | None:
+def test_device(device: str) -> tuple[str, str] | None:
     """Return the failure of the test computation and its remedy, or None if it passes."""
     import torch
 
@@ -72,8 +72,8 @@ def _test_device(device: str) -> tuple[str, str] | None:
     return None
 
 
-def _test_in_subprocess(device: str) -> tuple[str, str] | None:
-    """Like `_test_device`, but leave the card free. A process keeps a card that it has computed on until it exits."""
+def test_in_subprocess(device: str) -> tuple[str, str] | None:
+    """Like `test_device`, but leave the card free. A process keeps a card that it has computed on until it exits."""
     command = [sys.executable, "-P", "-c", _TEST_CODE, json.dumps(inherited_path()), device]
     done = subprocess.run(command, capture_output=True, errors="replace", check=False)
     if not (reported := re.search("^failure: (.*)", done.stdout, re.MULTILINE)):

@@ -9,7 +9,7 @@ import torch
 from torch import Tensor, nn
 
 from features.errors import WeightsError
-from features.extract.pretrained.catalog import _labelled_name
+from features.extract.pretrained.catalog import labelled_name
 from features.extract.pretrained.weights import load_state_dict
 from features.extract.runtime.devices import INFERENCE_TIMER, Precision, inference
 from features.extract.runtime.packed import PackedBatch
@@ -46,7 +46,7 @@ def load_parameters(network: NetworkT, parameters: StateDict, name: str, what: s
         network.load_state_dict(counters | dict(parameters), strict=True)
     except RuntimeError as error:
         reason = " ".join(str(error).split())[:200]
-        raise WeightsError(f"{_labelled_name(name)} is not {what}: {reason}") from None
+        raise WeightsError(f"{labelled_name(name)} is not {what}: {reason}") from None
     return network.eval()
 
 

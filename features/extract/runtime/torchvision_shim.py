@@ -1,4 +1,6 @@
-"""Importing torchvision, whose C++ extension may not load. `features.utils._torchvision_hook` allows for that."""
+"""Importing torchvision, whose C++ extension may not load. `features.utils.process.torchvision_hook` allows for
+that.
+"""
 
 import importlib
 import importlib.util
@@ -10,7 +12,7 @@ import torch
 
 from features.errors import PackageMissing
 from features.installation import pipeline_install_command
-from features.utils._signal_errors import raise_if_from_handler
+from features.utils.process.signal_errors import raise_if_from_handler
 
 
 @cache

@@ -14,7 +14,6 @@ import numpy as np
 from pydantic import Field, SerializeAsAny
 
 from features.errors import ConfigError
-from features.extract.boxes._crowds import requiring_boxes
 from features.extract.boxes.backend import (
     COLUMNS,
     DETECTOR,
@@ -24,23 +23,24 @@ from features.extract.boxes.backend import (
     blocks_with_neighbours,
     box_invariants,
 )
+from features.extract.boxes.crowds import requiring_boxes
 from features.extract.boxes.decode import non_max_suppression
 from features.extract.boxes.recipe import OFF_VALUES, BoxesRecipe
 from features.extract.boxes.transformers import DETR
-from features.extract.clips.network import NetworkRecipe
+from features.extract.clips.networks.base import NetworkRecipe
 from features.extract.clips.segments import l2_normalise
 from features.extract.cubes.crop import crop_bounds, is_nonempty
 from features.extract.feature import Extractor, Machine, Progress, VideoInput, frames_per_block
 from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
 from features.extract.frames.stored import encode_jpeg
 from features.extract.objects.appearance import preprocess_crops, resolve_appearance_network
-from features.extract.parameters import _with_precision, validate_options
+from features.extract.parameters import validate_options, with_precision
 from features.recipe import Context
-from features.store._chunks.tables import with_small_chunks
-from features.store.arrays import ArraySpec
+from features.store.arrays.invariants import Invariant
+from features.store.arrays.specs import ArraySpec
+from features.store.arrays.table import TableWriter
 from features.store.artifact import ArtifactWriter
-from features.store.invariants import Invariant
-from features.store.table import TableWriter
+from features.store.chunks.tables import with_small_chunks
 from features.utils.iou import box_iou
 from features.validation import require_known
 from features.video.sampling import Sampling
@@ -116,7 +116,7 @@ class ThingsRecipe(FrameBasedRecipe):
                 f"the option 'look' of the feature 'things' is {model!r}, which has no text encoder; "
                 f"choose siglip or clip"
             )
-        networks = _with_precision("things", {"detector": boxes.detector, "look": look}, precision)
+        networks = with_precision("things", {"detector": boxes.detector, "look": look}, precision)
         return validate_options(cls, "things", {"frames": frames, **networks, **entry})
 
     @property

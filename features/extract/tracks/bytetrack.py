@@ -4,7 +4,7 @@ from typing import Any, ClassVar
 
 from pydantic import Field
 
-from features.extract.tracks._buffered_iou import IouBuffer, buffered_iou
+from features.extract.tracks.buffered_iou import IouBuffer, buffered_iou
 from features.extract.tracks.online import OnlineTrackerRecipe, with_box_recording
 
 

@@ -7,14 +7,14 @@ import numpy as np
 
 from features.datasets.people import NO_TRACK_ID
 from features.errors import ConfigError, _FeatureMissing
-from features.extract._row_sizes import RowArray, RowPerObject
 from features.extract.boxes.backend import TYPICAL_BOXES_PER_FRAME
 from features.extract.feature import Extractor, FeatureRecipe, Machine, Progress, VideoInput
 from features.extract.poses.table import POSES, person_boxes, read_people, write_tracks
+from features.extract.row_sizes import RowArray, RowPerObject
 from features.extract.tracks.backend import Detections, TrackBackend, TrackBackendRecipe
 from features.extract.tracks.online import OnlineTrackerRecipe
 from features.recipe import Context, Recipe
-from features.registry import find, nearest
+from features.registry import did_you_mean, find
 from features.store.artifact import Artifact, ArtifactWriter
 
 BOXES = "boxes"
@@ -113,7 +113,9 @@ class TracksRecipe(FeatureRecipe, RowPerObject):
 def _tracked_recipe(of: str, context: Context) -> Recipe:
     """Return the recipe of the feature to track, such as `boxes` or `poses`."""
     if of not in TABLES:
-        raise ConfigError(f"tracks: the option 'of' is {of!r}{nearest(of, TABLES)}; available: {', '.join(TABLES)}")
+        raise ConfigError(
+            f"tracks: the option 'of' is {of!r}{did_you_mean(of, TABLES)}; available: {', '.join(TABLES)}"
+        )
     if of not in context.recipes:
         alternative = "set of: boxes" if of == "poses" and "boxes" in context.recipes else ""
         raise _FeatureMissing(f"the feature 'tracks' needs {of!r}", alternative=alternative)

@@ -16,7 +16,7 @@ from features.forensics.compare.timing import (
 )
 from features.forensics.compare.vectors import correlate_channels, find_matching_half
 from features.forensics.compare.verdict import ClipComparison, final_findings
-from features.utils.formatting import format_count
+from features.utils.text.formatting import format_count
 
 # Number of clips compared in detail: about five minutes of video, or 40 MB with ten crops.
 MAX_COMPARED_CLIPS = 512

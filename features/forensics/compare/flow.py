@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 import numpy as np
 
 from features.forensics.compare.finding import DiffMetrics, DiffResult, Finding, SlicedArray, format_number
-from features.utils.formatting import format_count
+from features.utils.text.formatting import format_count
 
 # Frame offsets to try between the two flows.
 SHIFTS = (0, -1, 1)

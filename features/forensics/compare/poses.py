@@ -9,7 +9,7 @@ from features.datasets.keypoints import COCO17, FLIP_INDICES, OKS_SIGMAS, boundi
 from features.extract.poses.table import JOINTS
 from features.forensics.compare.finding import DiffResult, Finding, format_number
 from features.forensics.compare.tables import compare_shapes, equal_tables, match_rows
-from features.store.table import Table
+from features.store.arrays.table import Table
 
 
 def oks(found: np.ndarray, truth: np.ndarray, visible: np.ndarray, areas: np.ndarray) -> np.ndarray:

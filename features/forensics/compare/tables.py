@@ -7,9 +7,9 @@ import numpy as np
 from scipy.optimize import linear_sum_assignment
 
 from features.forensics.compare.finding import DiffMetrics, DiffResult, Finding, format_number
-from features.store.table import Table
-from features.utils.formatting import format_count
+from features.store.arrays.table import Table
 from features.utils.iou import box_iou
+from features.utils.text.formatting import format_count
 
 # Minimum IoU for two boxes to match.
 MIN_IOU = 0.5

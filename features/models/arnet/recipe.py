@@ -5,7 +5,7 @@ from typing import ClassVar, Literal, Self
 
 from pydantic import Field, model_validator
 
-from features.models.base import BagModelRecipe, Supervision, Workload, _ScoreContext
+from features.models.base import BagModelRecipe, ScoreContext, Supervision, Workload
 
 
 class ArNetRecipe(BagModelRecipe):
@@ -51,9 +51,9 @@ class ArNetRecipe(BagModelRecipe):
         return self
 
     @property
-    def _context(self) -> _ScoreContext:
+    def _context(self) -> ScoreContext:
         """The clip alone, or the five of the widest convolution."""
-        return _ScoreContext() if self.network == "single" else _ScoreContext(2, 2)
+        return ScoreContext() if self.network == "single" else ScoreContext(2, 2)
 
     def estimated_training_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds. A batch is padded to its longest video, and Adam updates every parameter."""

@@ -7,7 +7,6 @@ from typing import Any
 import numpy as np
 
 from features.errors import DatasetError
-from features.models.attributes._scene import HEIGHT_LINES, fit_height_lines, in_scene_heights, view_of
 from features.models.attributes.density import ScoreScaler, VelocityGmm, max_per_frame
 from features.models.attributes.memory import (
     HoldoutGroups,
@@ -17,13 +16,14 @@ from features.models.attributes.memory import (
     sample_bank_rows,
 )
 from features.models.attributes.recipe import AttributesRecipe
+from features.models.attributes.scene import HEIGHT_LINES, fit_height_lines, in_scene_heights, view_of
 from features.models.attributes.scorer import AttributeScorer
 from features.models.base import Features, Model, ProgressCallback
 from features.models.events import alarm_threshold, median_smooth
 from features.models.scores import ScoresWriter
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
-from features.utils.formatting import format_count
+from features.utils.text.formatting import format_count
 
 REASONS = {
     "velocity": ("too fast", "too slow", "unusual direction"),

@@ -9,8 +9,8 @@ from features.errors import ConfigError
 from features.extract.boxes.backend import DETECTOR
 from features.extract.objects.recipe import ObjectsRecipe
 from features.extract.parameters import validate_options
-from features.models._classical import ClassicalModelRecipe
-from features.models.base import _ScoreContext, entry_parameters
+from features.models.base import ScoreContext, entry_parameters
+from features.models.classical import ClassicalModelRecipe
 from features.recipe import Context
 from features.validation import require_known
 
@@ -107,9 +107,9 @@ class AttributesRecipe(ClassicalModelRecipe):
         return ("objects",)
 
     @property
-    def _context(self) -> _ScoreContext:
+    def _context(self) -> ScoreContext:
         """Each object is scored alone, except against its camera's scene, which a live source does not name."""
-        return _ScoreContext(bounded=not self.by_camera)
+        return ScoreContext(bounded=not self.by_camera)
 
     def _had_other_widths(self, rates: Sequence[float], features: Mapping[str, Any]) -> bool:
         return any(map(features["objects"]._had_other_widths, rates))

@@ -63,7 +63,7 @@ class Gru(Model[GruRecipe]):
 
         write_parameters(out, trained.parameters)
         out.note(channels=channels, losses=trained.losses)
-        out.note(history=trained._history(recipe.steps, ("frame loss", "cell loss")))
+        out.note(history=trained.history(recipe.steps, ("frame loss", "cell loss")))
 
     def _step_losses(self, network: GruNetwork, videos: Sequence[LabelledMaps], step: int) -> Tensor:
         """Sample a batch and return its total, frame-level and cell-level binary cross-entropy, (3,).

@@ -4,8 +4,8 @@ from typing import ClassVar
 
 from pydantic import Field
 
-from features.extract.runtime._precision import Float32Precision
-from features.models.base import ModelRecipe, Supervision, Workload, _ScoreContext
+from features.extract.runtime.precision import Float32Precision
+from features.models.base import ModelRecipe, ScoreContext, Supervision, Workload
 
 
 class GruRecipe(ModelRecipe):
@@ -42,9 +42,9 @@ class GruRecipe(ModelRecipe):
     precision: Float32Precision = "float32"
 
     @property
-    def _context(self) -> _ScoreContext:
+    def _context(self) -> ScoreContext:
         """The state depends on all earlier frames, but is trained on short sequences."""
-        return _ScoreContext(before=4 * self.frames, bounded=False)
+        return ScoreContext(before=4 * self.frames, bounded=False)
 
     @property
     def _uses_video_order(self) -> bool:

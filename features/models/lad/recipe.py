@@ -6,7 +6,7 @@ from typing import Any, ClassVar, Literal, Self
 from pydantic import Field
 
 from features.extract.parameters import validate_options
-from features.models.base import BagModelRecipe, Supervision, Workload, _ScoreContext, entry_parameters, preset_settings
+from features.models.base import BagModelRecipe, ScoreContext, Supervision, Workload, entry_parameters, preset_settings
 from features.recipe import Context
 
 # From the *_i3d.sh scripts of wanboyang/anomaly_detection_LAD2000 @ca51f97, where they differ from the defaults.
@@ -83,10 +83,10 @@ class LadRecipe(BagModelRecipe):
         return self.unknown == "refuse"
 
     @property
-    def _context(self) -> _ScoreContext:
+    def _context(self) -> ScoreContext:
         """All windows that contain the clip. The end is padded to whole windows, and `published` mixes them all."""
         others = self.max_seqlen - 1
-        return _ScoreContext(others, others, multiple=self.max_seqlen, bounded=self.windows == "ordered")
+        return ScoreContext(others, others, multiple=self.max_seqlen, bounded=self.windows == "ordered")
 
     def estimated_training_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds. They hardly depend on the channels, because the recurrent layers dominate."""

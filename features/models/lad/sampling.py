@@ -10,7 +10,6 @@ import numpy as np
 from features.datasets.base import NORMAL, Annotation
 from features.errors import DatasetError
 from features.extract.clips.table import read_clips
-from features.models._batches import request_rows
 from features.models.bags import (
     Bags,
     require_annotation,
@@ -18,6 +17,7 @@ from features.models.bags import (
     split_by_label,
 )
 from features.models.base import Features
+from features.models.batches import request_rows
 from features.models.lad.network import SCORES_PER_CLIP
 from features.models.lad.recipe import LadRecipe
 

@@ -12,21 +12,21 @@ import numpy as np
 import torch
 
 from features.errors import DatasetError, FeaturesError, SourceError
-from features.models._history import loss_history
-from features.models._progress import training_part
 from features.models.bags import sort_by_digest
 from features.models.base import Features, Model, ProgressCallback
-from features.models.lbrspr._pretrained.networks import pretrained_blocks
+from features.models.history import loss_history
 from features.models.lbrspr.network import AutoEncoderRunner, AutoEncoders
+from features.models.lbrspr.pretrained.networks import pretrained_blocks
 from features.models.lbrspr.recipe import LbrsprRecipe
 from features.models.lbrspr.samples import CubeSamples, iter_samples, load_samples
 from features.models.lbrspr.train import BlockResult, evaluate_errors, train_block
 from features.models.networks import read_parameters
+from features.models.progress import training_part
 from features.models.scores import ScoresWriter
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.digest import digest
-from features.utils.formatting import format_count
+from features.utils.text.formatting import format_count
 
 BlockIndex = tuple[int, int]
 

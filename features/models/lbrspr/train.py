@@ -10,7 +10,6 @@ import torch
 from torch import Tensor
 
 from features.errors import FeaturesError
-from features.models._progress import report_fraction, report_values
 from features.models.base import ProgressCallback
 from features.models.lbrspr.network import (
     FLOW_CHANNELS,
@@ -23,6 +22,7 @@ from features.models.lbrspr.network import (
 from features.models.lbrspr.recipe import LbrsprRecipe
 from features.models.lbrspr.samples import CubeSamples
 from features.models.lbrspr.self_paced import self_paced_weights
+from features.models.progress import report_fraction, report_values
 from features.models.training import (
     adam_state,
     build_seeded,
@@ -192,7 +192,7 @@ def _train_epoch(
     weighted = counters.epochs >= recipe.warmup
     losses: list[Tensor] = []
     reported = time.monotonic()
-    for frames, flow in samples._batches(steps, engine.device):
+    for frames, flow in samples.batches(steps, engine.device):
         self_paced_step = counters.steps if weighted else None
         losses.append(train_step(engine, optimiser, frames, flow, self_paced_step, recipe))
         if weighted:
@@ -222,7 +222,7 @@ def evaluate_errors(
     flow_errors = None if samples.flow is None else np.empty(len(rows), np.float32)
 
     parts = [slice(start, start + batch) for start in range(0, len(rows), batch)]
-    batches = samples._batches((rows[part] for part in parts), engine.device)
+    batches = samples.batches((rows[part] for part in parts), engine.device)
     for part, (frames, flow) in zip(parts, batches, strict=True):
         batch_frame_errors, batch_flow_errors = engine.eval_errors(frames, flow)
         frame_errors[part] = batch_frame_errors.cpu().numpy()

@@ -8,7 +8,7 @@ import numpy as np
 
 from features.datasets.people import NO_TRACK_ID
 from features.errors import DatasetError, SourceError
-from features.extract.poses._reader import PoseReader
+from features.extract.poses.reader import PoseReader
 from features.models.base import Features
 from features.models.stgnf.recipe import StgnfRecipe
 from features.models.stgnf.tracks import PoseTrack, split_into_tracks
@@ -55,10 +55,10 @@ def read_pose_tracks(video: Features) -> list[PoseTrack]:
 
     Raises SourceError if a pose is beyond the last frame, or if an ID occurs twice in one frame.
     """
-    return list(_iter_pose_tracks(video))
+    return list(iter_pose_tracks(video))
 
 
-def _iter_pose_tracks(video: Features) -> Iterator[PoseTrack]:
+def iter_pose_tracks(video: Features) -> Iterator[PoseTrack]:
     """Like `read_pose_tracks`, but only a few tracks are in memory at a time."""
     with video.open("poses") as poses, video.open("tracks") as tracks:
         reader = PoseReader(poses, tracks)

@@ -7,7 +7,7 @@ import numpy as np
 from features.datasets.keypoints import bounding_boxes
 from features.datasets.people import NO_TRACK_ID, People
 from features.errors import SourceError
-from features.extract.poses._filling import fill_along_body
+from features.extract.poses.filling import fill_along_body
 
 
 @dataclass(frozen=True)

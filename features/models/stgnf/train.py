@@ -9,8 +9,8 @@ import torch
 from torch import Tensor, nn
 
 from features.errors import FeaturesError
-from features.models._progress import report_fraction, report_values
 from features.models.base import ProgressCallback
+from features.models.progress import report_fraction, report_values
 from features.models.stgnf.network import NormalisingFlow, bits_per_dim
 from features.models.stgnf.recipe import StgnfRecipe
 from features.models.stgnf.samples import PoseSamples

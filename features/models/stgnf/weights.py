@@ -12,7 +12,7 @@ from features.errors import WeightsError
 from features.extract.pretrained.weights import extract_state_dict, load_checkpoint, weights_path
 from features.models.stgnf.network import NormalisingFlow
 from features.models.stgnf.recipe import StgnfRecipe
-from features.utils.safe_read import reading
+from features.utils.readers.safe_read import reading
 
 PRIOR_PREFIX = "prior_h"
 # Far longer than any window in use. The limit stops a malformed file from exhausting memory.

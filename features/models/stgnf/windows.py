@@ -75,7 +75,7 @@ class PoseWindowRule(ABC):
     def cut(self, person: PoseTrack, seg_len: int, stride: int) -> PoseWindows:
         """Cut one track into windows, in temporal order. Scoring uses a `stride` of 1."""
 
-    def _cut_in_batches(self, person: PoseTrack, seg_len: int, stride: int, size: int) -> Iterator[PoseWindows]:
+    def cut_in_batches(self, person: PoseTrack, seg_len: int, stride: int, size: int) -> Iterator[PoseWindows]:
         """Yield the windows of `cut`, up to `size` at a time. Those of a whole track take 3.5 kB per frame."""
         yield self.cut(person, seg_len, stride)
 
@@ -124,9 +124,9 @@ class PublishedRule(PoseWindowRule):
 
     def cut(self, person: PoseTrack, seg_len: int, stride: int) -> PoseWindows:
         """Cut a window at every `stride`-th index except the last, keeping those with at most 2 missing frames."""
-        return next(self._cut_in_batches(person, seg_len, stride, sys.maxsize), empty_windows(seg_len))
+        return next(self.cut_in_batches(person, seg_len, stride, sys.maxsize), empty_windows(seg_len))
 
-    def _cut_in_batches(self, person: PoseTrack, seg_len: int, stride: int, size: int) -> Iterator[PoseWindows]:
+    def cut_in_batches(self, person: PoseTrack, seg_len: int, stride: int, size: int) -> Iterator[PoseWindows]:
         if self.fill:
             person = fill_missing_joints(person, self.follow_body)
         firsts = np.arange(0, len(person) - seg_len, stride)
@@ -210,9 +210,9 @@ class SoundRule(PoseWindowRule):
         Missing joints and frames are interpolated, so poses are one frame apart. A window must start and end with a
         detection, so long gaps are never interpolated.
         """
-        return next(self._cut_in_batches(person, seg_len, stride, sys.maxsize), empty_windows(seg_len))
+        return next(self.cut_in_batches(person, seg_len, stride, sys.maxsize), empty_windows(seg_len))
 
-    def _cut_in_batches(self, person: PoseTrack, seg_len: int, stride: int, size: int) -> Iterator[PoseWindows]:
+    def cut_in_batches(self, person: PoseTrack, seg_len: int, stride: int, size: int) -> Iterator[PoseWindows]:
         person = fill_missing_joints(person, self.follow_body)
         if len(person) == 0 or person.frames[-1] - person.frames[0] + 1 < seg_len:
             return

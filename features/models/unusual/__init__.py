@@ -8,7 +8,7 @@ Start with `model`. It trains through `fit`, and scores through `scorer`. Both g
 
 The packages:
 
-- `_cues`: one module for each cue.
-- `_measurements`: what the cues measure with, such as speeds, the background and people's kinematics.
-- `_views`: which camera an image shows, and whether its view has moved, frozen or been covered.
+- `cues`: one module for each cue.
+- `measurements`: what the cues measure with, such as speeds, the background and people's kinematics.
+- `views`: which camera an image shows, and whether its view has moved, frozen or been covered.
 """

@@ -6,11 +6,11 @@ from typing import Any
 
 import numpy as np
 
-from features.models.unusual._measurements.speeds import SpeedHistograms, usual_speeds
-from features.models.unusual._views.camera_signature import CameraSignature
 from features.models.unusual.cue import Statistics
+from features.models.unusual.measurements.speeds import SpeedHistograms, usual_speeds
 from features.models.unusual.return_period import ReturnPeriodModel
-from features.store.arrays import ArraySpec
+from features.models.unusual.views.camera_signature import CameraSignature
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 
 

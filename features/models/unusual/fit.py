@@ -10,23 +10,23 @@ from typing import NamedTuple
 import numpy as np
 
 from features.models.base import Features
-from features.models.unusual._cues.hour_cue import covers_a_day, learn_daily_profile
-from features.models.unusual._cues.speed_cue import SpeedCue
-from features.models.unusual._evidence import seen_seconds
-from features.models.unusual._measurements.traffic import find_traffic
-from features.models.unusual._views.alignment import Alignment
-from features.models.unusual._views.camera_signature import CameraSignature, read_signature
-from features.models.unusual._views.view_monitor import VIEW_STATES, Stretch, ViewMonitor
-from features.models.unusual._views.view_tracker import View, recognise_camera
 from features.models.unusual.blocks import Block
 from features.models.unusual.camera_model import CameraModel
 from features.models.unusual.cue import CueContext, Statistics
 from features.models.unusual.cue_stream import CueStream
+from features.models.unusual.cues.hour_cue import covers_a_day, fit_daily_profile
+from features.models.unusual.cues.speed_cue import SpeedCue
+from features.models.unusual.evidence import seen_seconds
 from features.models.unusual.ignored import without_regions
+from features.models.unusual.measurements.traffic import find_traffic
 from features.models.unusual.recipe import cue_class, cue_features
 from features.models.unusual.return_period import ReturnPeriodModel, per_second_maxima
 from features.models.unusual.scorer import split_by_stretch
 from features.models.unusual.timeline import Timeline, find_timelines
+from features.models.unusual.views.alignment import Alignment
+from features.models.unusual.views.camera_signature import CameraSignature, read_signature
+from features.models.unusual.views.view_monitor import VIEW_STATES, Stretch, ViewMonitor
+from features.models.unusual.views.view_tracker import View, recognise_camera
 
 FOLDS = 5
 MAX_CALIBRATION_SECONDS = 24 * 3600.0  # per camera; more video does not improve the return period estimate
@@ -122,7 +122,7 @@ def fit_camera_models(
 
 def _fit_camera(footage: CameraFootage, cues: Sequence[str], normal: bool) -> CameraModel:
     folds = split_into_folds(footage.timelines, FOLDS if normal else 1)
-    learned = [_learn(footage, spans, cues, normal) for spans in folds]
+    learned = [_fit_fold(footage, spans, cues, normal) for spans in folds]
     if footage.states != VIEW_STATES and not any(fold.seconds for fold in learned):
         # The view is covered throughout. The cues still need statistics, but such a camera cannot raise alarms.
         return _fit_camera(replace(footage, states=VIEW_STATES), cues, normal=False)
@@ -132,7 +132,7 @@ def _fit_camera(footage: CameraFootage, cues: Sequence[str], normal: bool) -> Ca
     if 0 < seconds <= LEARN_SECONDS and "motion" in footage.kinds:
         # The folds of so little footage can be shorter than a slow walker takes to count as traffic.
         (spans,) = split_into_folds(footage.timelines, 1)
-        whole = _learn(footage, spans, [name for name in cues if cue_class(name).relative], normal)
+        whole = _fit_fold(footage, spans, [name for name in cues if cue_class(name).relative], normal)
         statistics, traffic = {**statistics, **whole.statistics}, whole.traffic
     model = CameraModel(footage.camera, statistics, seconds, list(footage.alignments), traffic=traffic)
     if not seconds:
@@ -141,7 +141,7 @@ def _fit_camera(footage: CameraFootage, cues: Sequence[str], normal: bool) -> Ca
     if "speed" in cues and covers_a_day(footage.videos):
         blocks = chain.from_iterable(each for span in chain(*folds) for each in footage.stretches(span))
         usual = SpeedCue(statistics["speed"], CueContext(seconds)).usual
-        statistics = {"hours": learn_daily_profile(blocks, usual), **statistics}
+        statistics = {"hours": fit_daily_profile(blocks, usual), **statistics}
     return replace(model, statistics=statistics, rarity=rarity)
 
 
@@ -159,7 +159,7 @@ def split_into_folds(timelines: Sequence[Timeline], count: int) -> list[list[Spa
     return [spans for spans in folds if spans] or [[]]
 
 
-def _learn(footage: CameraFootage, spans: Sequence[Span], cues: Sequence[str], normal: bool) -> _Fold:
+def _fit_fold(footage: CameraFootage, spans: Sequence[Span], cues: Sequence[str], normal: bool) -> _Fold:
     """Let the cues learn from one fold."""
     statistics: CameraStatistics = {name: {} for name in cues}
     seconds = traffic = 0.0

@@ -6,8 +6,8 @@ import numpy as np
 
 from features.datasets.people import People
 from features.models.unusual.blocks import Block, Samples
-from features.video.ignore_regions import resize_mask
-from features.video.stored_regions import stored_mask
+from features.video.regions.ignored import resize_mask
+from features.video.regions.stored import stored_mask
 
 
 def without_regions(block: Block, regions: tuple[str, ...]) -> Block:

@@ -12,7 +12,7 @@ import numpy as np
 from pydantic import Field
 
 from features.extract.parameters import RecipePart
-from features.utils.formatting import format_timestamp
+from features.utils.text.formatting import format_timestamp
 
 GRID_SIZE = 20  # grid cells per row and per column
 TOLERANCE_FACTOR = 1.1  # margin, because an event never repeats at exactly the same speed

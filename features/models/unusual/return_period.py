@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from features.utils.run_lengths import _find_runs
+from features.utils.run_lengths import find_runs
 
 TAIL_QUANTILE = 0.8  # quantile of the per-second maxima at which the exponential tail starts
 TAIL_START = float(-np.log(1 - TAIL_QUANTILE))  # its log return period
@@ -86,7 +86,7 @@ def _fit_tail(
 
 def _runs_above(series: np.ndarray, level: float) -> list[np.ndarray]:
     """Return the exceedances of each peak, which is a run of values above `level`. The highest peak comes first."""
-    edges = _find_runs(series > level)
+    edges = find_runs(series > level)
     return sorted((series[start:stop] - level for start, stop in edges), key=lambda run: -run.max())
 
 

@@ -4,8 +4,8 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from features.models.unusual._evidence import has_evidence, ranking_weight
 from features.models.unusual.camera_model import CameraModel
+from features.models.unusual.evidence import has_evidence, ranking_weight
 from features.models.unusual.recipe import cue_class
 from features.models.unusual.return_period import ReturnPeriodModel, return_period_threshold
 

@@ -6,17 +6,17 @@ from dataclasses import dataclass, field, replace
 
 import numpy as np
 
-from features.models.unusual._evidence import has_evidence, ranking_weight
-from features.models.unusual._views.view_monitor import Stretch, ViewMonitor, ViewState
-from features.models.unusual._views.view_tracker import View
 from features.models.unusual.blocks import Block
 from features.models.unusual.camera_model import CameraModel
 from features.models.unusual.cue import CueContext, Detections, Measurements
 from features.models.unusual.cue_stream import CueStream
+from features.models.unusual.evidence import has_evidence, ranking_weight
 from features.models.unusual.ignored import without_regions
 from features.models.unusual.marks import CameraFeedback, Mark
 from features.models.unusual.recipe import cue_class
 from features.models.unusual.score_scale import score_scales
+from features.models.unusual.views.view_monitor import Stretch, ViewMonitor, ViewState
+from features.models.unusual.views.view_tracker import View
 
 # Fraction of the alarm threshold above which activity is marked as normal. Lower scores raise no alarm and are left
 # unchanged, because they may still be of interest later.

@@ -5,14 +5,14 @@ from typing import Any
 
 import numpy as np
 
-from features.models.unusual._cues.hour_cue import daily_activity
-from features.models.unusual._evidence import describe_need
 from features.models.unusual.camera_model import CameraModel
+from features.models.unusual.cues.hour_cue import daily_activity
+from features.models.unusual.evidence import describe_need
 from features.models.unusual.recipe import cue_class
 from features.models.unusual.score_scale import can_alarm, score_scales
 from features.models.unusual.scorer import Detector
 from features.models.unusual.timeline import Timeline
-from features.video.stored_regions import stored_mask
+from features.video.regions.stored import stored_mask
 
 UNSEEN_CAMERA_REMARK = "camera not recognised, so alarms are off; the video is compared only with itself"
 

@@ -9,13 +9,13 @@ from typing import Any
 import numpy as np
 
 from features.models.base import Features, VideoScores
-from features.models.unusual._stays import find_stays
-from features.models.unusual._views.view_tracker import View
 from features.models.unusual.cue import MEMORY_SECONDS, Detections
 from features.models.unusual.recipe import cue_class
 from features.models.unusual.score_scale import below_threshold
 from features.models.unusual.scorer import Detector, FrameScores, TimelineScorer
+from features.models.unusual.stays import find_stays
 from features.models.unusual.timeline import Timeline
+from features.models.unusual.views.view_tracker import View
 from features.video.rate import snap_rate
 
 BACKDATE_SECONDS = 60.0  # an object that is recognised within this time also scores from the frame where it appeared

@@ -4,7 +4,7 @@ import sys
 from collections.abc import Mapping
 from typing import Any
 
-from features.config._only import conflict_notes
+from features.config.expansion.only import conflict_notes
 from features.config.resolve import resolve
 from features.config.schema import Config, collect_errors, read_valid_keys
 from features.errors import ConfigErrors, PackageMissing

@@ -4,12 +4,12 @@ import math
 from typing import Any
 
 from features.extract.runtime.gpus import torch_has_cuda
-from features.pipeline._jobs.out_of_memory import memory_setting_advice
-from features.pipeline._state.plan import Plan
-from features.pipeline.checks._packages import package_problem, uses_onnx
+from features.pipeline.checks.packages import package_problem, uses_onnx
+from features.pipeline.jobs.out_of_memory import memory_setting_advice
+from features.pipeline.state.plan import Plan
 from features.utils._packages import onnxruntime_has_cuda, onnxruntime_remedy
-from features.utils.formatting import format_size
-from features.utils.system import inherited_memory_limit
+from features.utils.process.system import inherited_memory_limit
+from features.utils.text.formatting import format_size
 
 # Memory of the largest current GPU, in MB. A login node cannot query the GPUs that jobs will get.
 MAX_GPU_MEMORY_MB = 192_000

@@ -6,19 +6,19 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from features._user_code.modules import is_installed
-from features._user_code.opened_files import OPENED_FILES, OPENED_STORE, STORE_REFUSAL, changed_files
-from features._user_code.plugin_source import METADATA_FIELD, plugin_classes, plugin_name, read_source_digests
 from features.config.stages import Stages
 from features.errors import ConfigError, StoreError
-from features.extract._user_code import UserCodeRecipe, is_in_cache
-from features.pipeline._state.backend_names import own_backends
-from features.pipeline._state.run import Run
-from features.pipeline.checks._stored_imports import require_valid_imports, sample_stored_rows
+from features.extract.user_code import UserCodeRecipe, is_in_cache
+from features.pipeline.checks.stored_imports import require_valid_imports, sample_stored_rows
+from features.pipeline.state.backend_names import own_backends
+from features.pipeline.state.run import Run
 from features.recipe import Recipe
-from features.store._inspection.provenance import _metadata_if_stored, trace_provenance
+from features.store.inspection.provenance import metadata_if_stored, trace_provenance
 from features.store.store import Store
-from features.utils._text import and_more
+from features.user_code.modules import is_installed
+from features.user_code.plugin_source import METADATA_FIELD, plugin_classes, plugin_name, read_source_digests
+from features.user_code.running.opened_files import OPENED_FILES, OPENED_STORE, STORE_REFUSAL, changed_files
+from features.utils.text.layout import and_more
 
 # Reading an artifact's metadata takes 3 ms, so only this many of each feature are checked.
 CHECKED_ARTIFACTS = 32
@@ -65,7 +65,7 @@ def reuse_warnings(run: Run) -> list[str]:
 
 def read_statistics(store: Store, kind: str, key: str) -> list[Mapping[str, Any]]:
     """Return an artifact's statistics, or those of each of its folds; none if it is not stored."""
-    metadata = _metadata_if_stored(store, kind, key)
+    metadata = metadata_if_stored(store, kind, key)
     return list(metadata["statistics"].get("facts") or [metadata["statistics"]]) if metadata else []
 
 
@@ -131,7 +131,7 @@ def _changed_plugins(run: Run) -> Iterator[Change]:
     """Yield one change for each plug-in. Only a release vouches for its `version`, so one in a checkout is edited."""
     changes: dict[type, Change] = {}
     for name, recipe, kind, keys in _stored_by_plugins(run):
-        records = [_metadata_if_stored(run.store, kind, key).get(METADATA_FIELD) or {} for key in keys]
+        records = [metadata_if_stored(run.store, kind, key).get(METADATA_FIELD) or {} for key in keys]
         for plugin in plugin_classes(recipe):
             if files := _changed_sources(plugin, records):
                 problem = f"{name}: {', '.join(files)} changed since the stored results were computed"

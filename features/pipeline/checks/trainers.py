@@ -2,9 +2,9 @@
 
 from collections.abc import Iterator
 
-from features.pipeline._state.run import Run
-from features.pipeline._state.run_model import RunRecipe
-from features.pipeline._state.scope import WHOLE_PLAN, Scope
+from features.pipeline.state.run import Run
+from features.pipeline.state.run_model import RunRecipe
+from features.pipeline.state.scope import WHOLE_PLAN, Scope
 
 
 def trainer_problems(run: Run, scope: Scope = WHOLE_PLAN, in_this_environment: bool = True) -> list[str]:
@@ -19,7 +19,7 @@ def _problems(run: Run, scope: Scope, in_this_environment: bool) -> Iterator[str
     checked = set()
     for stage in run.stages.models:
         recipe = stage.recipe
-        if not (isinstance(recipe, RunRecipe) and scope.has_model(stage.label) and run._needs_training(stage)):
+        if not (isinstance(recipe, RunRecipe) and scope.has_model(stage.label) and run.needs_training(stage)):
             continue
         if in_this_environment or recipe._has_own_environment:
             yield recipe._software_problem()

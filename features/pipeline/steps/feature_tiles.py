@@ -21,20 +21,20 @@ from features.extract.clips.table import FEATURES, START
 from features.extract.frames.stored import StoredFrames
 from features.extract.poses.table import IDS, JOINTS, POSES
 from features.extract.tracks.recipe import TracksRecipe
-from features.pipeline._jobs.job_logging import LOGGER
-from features.pipeline._notices.weak_poses import untracked_weak_rows
-from features.pipeline._state.run import Run
-from features.pipeline.steps.caveats import MAX_UNTRACKED_FRACTION
-from features.report._media import feature_images
-from features.report._media.footage import Footage
-from features.report._media.predictions import custom_classes
+from features.pipeline.jobs.job_logging import LOGGER
+from features.pipeline.notices.weak_poses import untracked_weak_rows
+from features.pipeline.state.run import Run
+from features.pipeline.steps.reporting.caveats import MAX_UNTRACKED_FRACTION
 from features.report.feature_data import ArtifactFacts, FeatureNode, FeatureTile, SampleFrame
+from features.report.media import feature_images
+from features.report.media.footage import Footage
+from features.report.media.predictions import custom_classes
 from features.report.view import box_label
+from features.store.arrays.table import OFFSETS
 from features.store.artifact import Artifact
 from features.store.digest import digest
-from features.store.table import OFFSETS
-from features.utils.atomic import atomic_write
-from features.utils.formatting import format_count
+from features.utils.files.atomic import atomic_write
+from features.utils.text.formatting import format_count
 
 IMAGE_VERSION = 2  # of the images; increment it when the drawing changes
 JPEG_QUALITY = 82
@@ -70,8 +70,8 @@ def build_tiles(run: Run, row: int, nodes: Mapping[str, FeatureNode], folder: Pa
     if problem := run.videos.problems[row]:
         return SampleFrame(video.id, video.split, problem=problem)
     try:
-        is_unchanged = partial(run._is_unchanged, row)
-        footage = Footage(video.path, run._index_with_start(row), run.stages.sampling, is_unchanged=is_unchanged)
+        is_unchanged = partial(run.is_unchanged, row)
+        footage = Footage(video.path, run.index_with_start(row), run.stages.sampling, is_unchanged=is_unchanged)
     except SourceError as error:
         return SampleFrame(video.id, video.split, problem=str(error))
     with ExitStack() as stack:
@@ -83,9 +83,9 @@ def build_tiles(run: Run, row: int, nodes: Mapping[str, FeatureNode], folder: Pa
         sample = TileSource(run, row, footage, opened)
         merged = {sample.tracks_for(name) for name in opened}
         tiles = [_tile(sample, name, nodes, folder) for name in nodes if name not in merged]
-        seconds = None if footage.index.clock == "none" else float(footage._player_times[sample.frame])
+        seconds = None if footage.index.clock == "none" else float(footage.player_times[sample.frame])
         frame = int(footage.source_numbers[sample.frame])
-        frames = footage.index._original_length
+        frames = footage.index.original_length
         stored_row = None if frame == sample.frame else sample.frame
         return SampleFrame(video.id, video.split, frame, frames, seconds, sample.size, tiles, row=stored_row)
 

@@ -5,14 +5,14 @@ import time
 from features.config.schema import open_store
 from features.datasets.base import Video
 from features.errors import SourceError, Transient
-from features.pipeline._jobs.job import Job
-from features.pipeline._jobs.job_logging import LOGGER
-from features.pipeline._jobs.progress import BatchProgress
-from features.pipeline._jobs.provisional_index import try_provisional_index
-from features.pipeline._state.receipts import Receipt
-from features.pipeline._state.sources import cached_index, file_digests, index_video, scan_cache_for
-from features.pipeline._state.videos import IndexResult, write_index_results
-from features.pipeline.steps.worker_pool import process_videos
+from features.pipeline.jobs.job import Job
+from features.pipeline.jobs.job_logging import LOGGER
+from features.pipeline.jobs.progress import BatchProgress
+from features.pipeline.jobs.provisional_index import try_provisional_index
+from features.pipeline.state.dataset.sources import cached_index, file_digests, index_video, scan_cache_for
+from features.pipeline.state.dataset.videos import IndexResult, write_index_results
+from features.pipeline.state.receipts import Receipt
+from features.pipeline.steps.extraction.worker_pool import process_videos
 from features.video.index import describe_defects, describe_gaps
 
 
@@ -53,7 +53,7 @@ class IndexJob:
         self.progress.end(video.id)
         return True
 
-    def refuse(self, number: int, error: SourceError) -> None:
+    def reject(self, number: int, error: SourceError) -> None:
         """Record that a video is unusable in this run."""
         video = self.videos[number]
         LOGGER.warning("%s: %s", video.id, error)
@@ -70,6 +70,6 @@ def _roles(video: Video) -> list[str]:
 def index_batch(job: Job) -> Receipt:
     """Index every video of one batch, and save the results, or why decoding failed, for the rest of the run."""
     work = IndexJob(job)
-    process_videos([video.id for video in work.videos], work.work_on, work.refuse)
+    process_videos([video.id for video in work.videos], work.work_on, work.reject)
     write_index_results(job.plan, job.batch, work.found)
     return work.receipt

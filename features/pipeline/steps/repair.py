@@ -5,13 +5,13 @@ from functools import partial, wraps
 from typing import TypeVar
 
 from features.errors import Damaged, StoreError
-from features.pipeline._jobs.artifact_wait import artifact_lock
-from features.pipeline._jobs.job import Job
-from features.pipeline._jobs.job_logging import LOGGER
-from features.pipeline._planning.run_loader import open_job_run
-from features.pipeline._state.receipts import Receipt
-from features.pipeline._state.run import Run
-from features.store._inspection.damage import discard_damaged
+from features.pipeline.jobs.artifact_wait import artifact_lock
+from features.pipeline.jobs.job import Job
+from features.pipeline.jobs.job_logging import LOGGER
+from features.pipeline.planning.run_loader import open_job_run
+from features.pipeline.state.receipts import Receipt
+from features.pipeline.state.run import Run
+from features.store.inspection.damage import discard_damaged
 from features.store.layout import kind_of
 
 Outcome = TypeVar("Outcome")
@@ -66,7 +66,7 @@ def repair_artifact(run: Run, damaged: Damaged, threads: int) -> str:
 
 
 def _recompute_artifact(run: Run, name: str, row: int, threads: int) -> None:
-    from features.pipeline.steps.extract_video import Extraction  # slow to import, and rarely needed
+    from features.pipeline.steps.extraction.video import Extraction  # slow to import, and rarely needed
 
     work = Extraction(run.config, run.stages, name, threads)
     write = partial(work.write, run.videos[row], run.index(row), run.store)

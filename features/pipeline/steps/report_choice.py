@@ -1,12 +1,12 @@
 """The `report` rule's choice between the page and the table alone, which needs none of the page's imports."""
 
-from features.pipeline._jobs.job import Job
-from features.pipeline._state.receipts import Receipt
-from features.pipeline.steps._summary import write_table
-from features.utils.startup import _rare_collections
+from features.pipeline.jobs.job import Job
+from features.pipeline.state.receipts import Receipt
+from features.pipeline.steps.reporting.summary import write_table
+from features.utils.startup import rare_collections
 
 
-@_rare_collections()
+@rare_collections()
 def write_page_or_table(job: Job) -> Receipt:
     """Write what the config key `report` asks for."""
     if job.config.report == "table":

@@ -3,9 +3,9 @@
 import re
 
 from features.datasets.annotations.folder_annotations import format_first_few
-from features.models.unusual._measurements.time_of_day import MIN_HOURS, MIN_SECONDS_PER_HOUR
-from features.pipeline._state.run import Run
-from features.utils.formatting import format_count
+from features.models.unusual.measurements.time_of_day import MIN_HOURS, MIN_SECONDS_PER_HOUR
+from features.pipeline.state.run import Run
+from features.utils.text.formatting import format_count
 from features.video.rate import DEFAULT_FPS
 
 _DATE = re.compile(r"(?<!\d)20\d\d\D?[01]\d\D?[0-3]\d|\d\d?[-_.]\d\d?[-_.]20\d\d")

@@ -11,7 +11,7 @@ from features.datasets.base import ABNORMAL, NORMAL
 from features.errors import DatasetError
 from features.forensics.audit import audit
 from features.forensics.audit_files import read_values
-from features.utils.tables import LABEL
+from features.utils.readers.tables import LABEL
 from tests.support.labelled_folders import categories, folder
 
 

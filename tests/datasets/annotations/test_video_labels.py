@@ -6,7 +6,7 @@ import pytest
 
 from features.datasets.annotations.video_labels import labels_from_folders
 from features.datasets.base import ABNORMAL, NORMAL, Annotation
-from features.datasets.folder import Folder
+from features.datasets.folder.dataset import Folder
 from features.errors import DatasetError
 from tests.support.labelled_folders import categories, folder
 

@@ -2,12 +2,12 @@
 
 import pytest
 
-from features.datasets._splits import parts_from_table
 from features.datasets.annotations.frame_tables import read_frame_values
 from features.datasets.annotations.video_labels import labels_from_table
 from features.datasets.annotations.video_lists import read_video_list
+from features.datasets.splits import parts_from_table
 from features.errors import DatasetError
-from features.utils.tables import LABEL, SPLIT, VIDEO, read_sheet
+from features.utils.readers.tables import LABEL, SPLIT, VIDEO, read_sheet
 from tests.support.workbooks import Formula, write_workbook
 
 NA = Formula("#N/A")

@@ -16,10 +16,10 @@ from features.config.schema import load_config
 from features.datasets.base import OfficialCounts
 from features.datasets.benchmarks.msad import Msad
 from features.extract.clips.imported import KNOWN_RELEASES
-from features.pipeline._planning.planner import make_plan
-from features.pipeline._planning.run_loader import open_dataset, open_run
-from features.pipeline._state.configured_dataset import open_planned_dataset
-from features.pipeline._state.plan import load_plan
+from features.pipeline.planning.planner import make_plan
+from features.pipeline.planning.run_loader import open_dataset, open_run
+from features.pipeline.state.dataset.configured import open_planned_dataset
+from features.pipeline.state.plan import load_plan
 from tests.datasets.weak_layouts import features, lines
 from tests.support.lab import do_all
 from tests.support.typed_commands import typed as typed

@@ -20,7 +20,7 @@ from features.evaluate.evaluation import Evaluation
 from features.evaluate.scores import Scores
 from features.extract.poses.imported import PoseImportRecipe
 from features.extract.poses.table import read_people
-from features.pipeline._commands import launcher
+from features.pipeline.commands import launcher
 from tests.datasets import posed_layouts
 from tests.support.commands import commands
 from tests.support.in_process import in_this_process

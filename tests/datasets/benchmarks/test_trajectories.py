@@ -10,7 +10,7 @@ from examples.trajectories_from_npz import trajectories, write_tree
 from features.datasets.base import Recording
 from features.datasets.benchmarks.trajectories import TrajectoryDataset
 from features.errors import ConfigError, DatasetError
-from features.pipeline._state.receipts import read_receipts
+from features.pipeline.state.receipts import read_receipts
 from tests.datasets import posed_layouts
 from tests.support.lab import Lab, computed
 

@@ -13,7 +13,7 @@ from features.datasets.clip_formats import base, clip_format, detect
 from features.datasets.clip_formats.npy import CropFilesFormat, SingleCropFormat
 from features.errors import ConfigError, SourceError
 from features.registry import names
-from features.store._formats.hdf5 import open_hdf5
+from features.store.formats.hdf5 import open_hdf5
 from tests.datasets.clip_formats.samples import clips, table, whole
 
 FORMATS = sorted(names("clip-format"))

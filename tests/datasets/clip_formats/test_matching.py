@@ -9,7 +9,7 @@ import pytest
 from features.datasets.base import Video, files_of, numbered_files
 from features.datasets.precomputed.matching import attach_precomputed
 from features.errors import ConfigError, SourceError
-from features.pipeline._state.sources import NO_FILE_DIGEST, file_digests, keep_roles, lookup_videos
+from features.pipeline.state.dataset.sources import NO_FILE_DIGEST, file_digests, keep_roles, lookup_videos
 from features.video.scan import ScanCache
 
 

@@ -5,7 +5,7 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from features.datasets.folder import Folder
+from features.datasets.folder.dataset import Folder
 from features.video.reading import make_index
 from features.video.source import list_frames, source_digest
 from tests.datasets import layouts

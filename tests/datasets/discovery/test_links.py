@@ -7,7 +7,7 @@ import pytest
 
 from features.datasets.base import ABNORMAL, NORMAL, Video
 from features.datasets.discovery.videos import videos_by_id, videos_by_name
-from features.datasets.folder import Folder
+from features.datasets.folder.dataset import Folder
 from features.datasets.precomputed.matching import PrecomputedFiles, attach_precomputed
 from tests.datasets import layouts
 

@@ -9,7 +9,7 @@ import pytest
 from PIL import Image
 
 from features.datasets.discovery.videos import find_videos, skipped_image_notes, videos_by_id
-from features.datasets.folder import Folder
+from features.datasets.folder.dataset import Folder
 from tests.datasets import layouts
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from features.datasets.discovery.start_time import read_start_time
-from features.datasets.folder import Folder
+from features.datasets.folder.dataset import Folder
 from tests.support.mp4_boxes import SINCE_1904, mp4
 
 CHRISTMAS_EVE = "2026-12-24T08:53:00"

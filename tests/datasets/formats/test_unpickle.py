@@ -13,7 +13,7 @@ import pytest
 
 from features.datasets.formats.unpickle import read_plain_pickle
 from features.errors import SourceError
-from features.utils import subprocess_reader
+from features.utils.readers import subprocess_reader
 from tests.support.pickles import nested, opcodes
 
 PLAIN: list[Any] = [

@@ -10,7 +10,7 @@ from features.datasets.base import Split, Video
 from features.datasets.precomputed.boxes import files_by_split, input_digests, require_frame_offsets, with_frame_offsets
 from features.datasets.precomputed.matching import attach_precomputed
 from features.errors import ConfigError, DatasetError, SourceError
-from features.pipeline._state.sources import NO_FILE_DIGEST, lookup_videos
+from features.pipeline.state.dataset.sources import NO_FILE_DIGEST, lookup_videos
 from features.video.index import VideoIndex
 from features.video.scan import ScanCache
 from features.video.source import source_digest

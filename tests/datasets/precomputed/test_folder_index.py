@@ -7,7 +7,7 @@ from types import ModuleType
 
 import pytest
 
-from features.datasets.precomputed._folder_index import FolderIndex
+from features.datasets.precomputed.folder_index import FolderIndex
 from features.datasets.precomputed.matching import PrecomputedFiles
 from features.errors import ConfigError
 from tests.support.releases import git

@@ -5,8 +5,8 @@ from pathlib import Path
 from typing import Any
 
 from features.config.schema import Config
-from features.pipeline._planning.planner import make_plan
-from features.pipeline._state.receipts import write_receipt
+from features.pipeline.planning.planner import make_plan
+from features.pipeline.state.receipts import write_receipt
 from tests.support.lab import Lab, do, order
 
 

@@ -1,6 +1,6 @@
 """Independent reimplementations of the data loaders of reference trainers.
 
-Those of LBR-SPR and HF2-VAD follow their source code (see `_trainers.cubes.files`); the others follow a
+Those of LBR-SPR and HF2-VAD follow their source code (see `trainers.cubes.files`); the others follow a
 description. Nothing here uses the package. Each function takes the export folder and returns what the trainer would
 load.
 """

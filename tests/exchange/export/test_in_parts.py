@@ -3,11 +3,11 @@
 import numpy as np
 
 from features.exchange.export import tables
-from features.exchange.export._trainers.cubes import files as cube_files
+from features.exchange.export.trainers.cubes import files as cube_files
 from features.extract.frames.recipe import FramesRecipe
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
+from features.store.arrays.table import OFFSETS
 from features.store.store import Store
-from features.store.table import OFFSETS
 
 
 def test_csv(tmp_path, monkeypatch):

@@ -9,8 +9,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from features.exchange.export._mot import convert_tracks
-from features.pipeline._planning.planner import make_plan
+from features.exchange.export.mot import convert_tracks
+from features.pipeline.planning.planner import make_plan
 from features.video.index import VideoIndex
 from features.video.sampling import Sampling
 from tests.support.commands import Run, commands

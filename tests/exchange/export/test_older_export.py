@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from features.utils.atomic import remove_path
+from features.utils.files.atomic import remove_path
 from tests.exchange.export.compute import compute
 from tests.support.commands import commands
 from tests.support.full_disk import file_contents

@@ -9,9 +9,9 @@ from features.cli import main
 from features.extract.cells.recipe import CellsRecipe
 from features.recipe import Recipe
 from features.registry import BUILTIN, find
-from features.store._sharing.copying import CopyResult
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.manifest import new_manifest
+from features.store.sharing.copying import CopyResult
 from features.store.store import Store
 
 SOURCE, KEY = "11" * 32, "22" * 32
@@ -25,7 +25,7 @@ def store_one(folder, kind, array):
         out.add(ArraySpec(array, "uint8", (4,)))
         out.append(array, np.zeros((2, 4), np.uint8))
     manifest = new_manifest(folder, {"lobby": {"a": SOURCE}}, {"lobby": {kind: {SOURCE: KEY}}}, {})
-    store.write_root(manifest.name, manifest)
+    store.write_manifest(manifest.name, manifest)
 
 
 @pytest.mark.parametrize(

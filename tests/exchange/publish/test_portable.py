@@ -13,7 +13,7 @@ import numpy as np
 import pytest
 
 import features
-from features.store._sharing.copying import copy_named
+from features.store.sharing.copying import copy_named
 from features.store.store import Store
 from tests.support.commands import commands
 from tests.support.dataset_hub import running_hub
@@ -93,7 +93,7 @@ def test_hdf5_is_published_as_it_is_or_portable(run: Run, template: Lab, tmp_pat
 
 def as_hdf5(store: Store, kind: str, key: str) -> None:
     """Replace an artifact with its HDF5 equivalent."""
-    from features.store._formats.hdf5 import Hdf5Writer
+    from features.store.formats.hdf5 import Hdf5Writer
 
     path = store.find(kind, key)
     assert path is not None

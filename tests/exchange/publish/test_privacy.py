@@ -11,7 +11,7 @@ import yaml
 
 import features
 from features.cli import main
-from features.config.trained import load_trained_stages
+from features.config.trained.loading import load_trained_stages
 from features.store.artifact import read_artifact
 from features.store.digest import file_digest
 from features.store.store import Store

@@ -11,7 +11,7 @@ import yaml
 
 import features
 from features.cli import main
-from features.store._sharing.remote import RemoteStore
+from features.store.sharing.remote import RemoteStore
 from tests.support.commands import commands
 from tests.support.dataset_hub import RULES, Hub, running_hub
 from tests.support.lab import Lab
@@ -161,7 +161,7 @@ def test_interrupted_publish_has_no_manifest_and_resumes(
 
     monkeypatch.setattr(RemoteStore, "put", interrupting_put)
     assert publish(url)[0] == 130
-    assert RemoteStore(url).root_names() == []
+    assert RemoteStore(url).manifest_names() == []
     assert publish(url)[0] == 0
     assert len(sent) == 5 and len({*sent}) == 4
     assert pull_and_verify(url, tmp_path, monkeypatch)

@@ -17,7 +17,7 @@ from features.extract.pretrained.weights import find_weights
 from features.extract.runtime.onnx_session import session_threads
 from features.recipe import Context, recipe_digest
 from features.utils.iou import box_iou
-from features.utils.system import usable_cores
+from features.utils.process.system import usable_cores
 from tests.extract.boxes.boxes_conformance import ArrayVideo, BoxesConformance, MockFlow, walkers
 from tests.extract.registered import backends, load_backend
 

@@ -13,7 +13,7 @@ from features.extract.feature import Machine
 from features.extract.flow.imported import ImportedFlowRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import Artifact
 from features.store.digest import artifact_key
 from features.store.store import Store

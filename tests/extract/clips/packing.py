@@ -5,9 +5,9 @@ from typing import Any
 
 import numpy as np
 
-from features.extract.clips._preprocessing.batches import clip_batches
-from features.extract.clips._preprocessing.clip_indices import split_into_clips
-from features.extract.clips.view import View
+from features.extract.clips.preprocessing.batches import clip_batches
+from features.extract.clips.preprocessing.clip_indices import split_into_clips
+from features.extract.clips.preprocessing.view import View
 from features.extract.runtime.networks import NumpyRunner
 from tests.extract.clips.mock_video import MockVideo
 

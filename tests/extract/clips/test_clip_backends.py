@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from features.extract.clips.backend import ClipBackend
-from features.extract.clips.network import NetworkRecipe
+from features.extract.clips.networks.base import NetworkRecipe
 from features.extract.feature import Machine
 from features.registry import find
 from tests.extract.clips.clips_conformance import check_conformance

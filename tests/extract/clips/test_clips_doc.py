@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from features.extract.clips.network import NetworkRecipe
+from features.extract.clips.networks.base import NetworkRecipe
+from features.extract.clips.networks.references import REFERENCES
 from features.extract.clips.presets import PRESETS
 from features.extract.clips.recipe import ClipsRecipe
-from features.extract.clips.references import REFERENCES
 from features.recipe import Context
 from features.registry import BUILTIN
 

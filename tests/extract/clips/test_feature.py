@@ -6,11 +6,11 @@ import numpy as np
 import pytest
 
 from features.errors import ConfigError, SourceError
-from features.extract._prefetch import prefetch
-from features.extract.clips._preprocessing import batches
+from features.extract.clips.preprocessing import batches
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.clips.table import read_clips
 from features.extract.feature import Machine
+from features.extract.prefetch import prefetch
 from features.recipe import Weights
 from tests.extract.clips.mock_video import MockVideo
 from tests.extract.clips.tiny import VIEW, Tiny
@@ -244,7 +244,7 @@ class TestBatches:
 
     def test_unused_frames_are_not_preprocessed(self, extract, monkeypatch):
         prepared = []
-        resized = "features.extract.clips._preprocessing.streams.resize_image"
+        resized = "features.extract.clips.preprocessing.streams.resize_image"
         monkeypatch.setattr(resized, lambda frame, how: prepared.append(int(frame[0, 0, 0]) - 40) or frame)
         extract(MockVideo(numbered_frames(23)), TINY | {"stride": 10})
         assert prepared == [0, 1, 2, 3, 10, 11, 12, 13]

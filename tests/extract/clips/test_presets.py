@@ -10,10 +10,10 @@ import pytest
 from features.config.stages import unfreeze_recipe
 from features.datasets.base import Video
 from features.errors import ConfigError
-from features.extract.clips._preprocessing.clip_indices import split_into_clips
+from features.extract.clips.preprocessing.clip_indices import split_into_clips
+from features.extract.clips.preprocessing.view import View
 from features.extract.clips.presets import PRESETS
 from features.extract.clips.recipe import ClipsRecipe
-from features.extract.clips.view import View
 from features.extract.feature import VideoInput
 from features.extract.flow.dis import DisRecipe
 from features.extract.flow.tvl1 import Tvl1Recipe

@@ -14,7 +14,7 @@ from examples.extending.sound import RATE, cut_windows, read_sound
 from examples.join_sound import join_folders
 from features import registry
 from features.errors import SourceError
-from features.pipeline._state.receipts import read_receipts
+from features.pipeline.state.receipts import read_receipts
 from features.store.library import Library
 from tests.datasets.weak_layouts import lines
 from tests.support.lab import Lab, write_video

@@ -15,7 +15,7 @@ from features.errors import WeightsError
 from features.extract.clips.presets import PRESETS
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.pretrained.catalog import load_catalog
-from features.pipeline._planning.planner import make_plan
+from features.pipeline.planning.planner import make_plan
 from features.recipe import Context
 from tests.extract.clips.tiny import VIEW
 from tests.support.commands import Run, commands

@@ -5,7 +5,7 @@ from typing import ClassVar, Literal
 
 import numpy as np
 
-from features.extract.clips.network import Embed, NetworkRecipe
+from features.extract.clips.networks.base import Embed, NetworkRecipe
 
 VIEW = {"length": 4, "stride": 4, "tail": "drop", "resize": {"rule": "none"}, "crops": "whole", "side": None}
 

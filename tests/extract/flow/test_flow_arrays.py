@@ -6,10 +6,10 @@ import numpy as np
 import pytest
 
 import features
-from features.datasets.precomputed._flow_folders import narrow_flow_folders
+from features.datasets.precomputed.flow_folders import narrow_flow_folders
 from features.errors import SourceError
 from features.extract.feature import Machine
-from features.extract.flow._arrays import check_names
+from features.extract.flow.arrays import check_names
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context

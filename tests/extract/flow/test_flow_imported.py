@@ -9,8 +9,8 @@ from PIL import Image
 
 from features.datasets.precomputed.matching import PrecomputedFiles
 from features.errors import ConfigError, SourceError
-from features.extract.clips._preprocessing.streams import quantise_flow
-from features.extract.clips.view import FlowView
+from features.extract.clips.preprocessing.streams import quantise_flow
+from features.extract.clips.preprocessing.view import FlowView
 from features.extract.feature import Machine
 from features.extract.flow.imported import ImportedFlowRecipe, dequantize_flow, find_flow_images
 from features.extract.flow.recipe import FlowRecipe
@@ -18,8 +18,8 @@ from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
 from features.store.artifact import Artifact
 from features.store.store import Store
-from features.utils._fixed_failures import is_fixed_failure
-from features.video._pixels.display import DisplayAdjustments
+from features.utils.fixed_failures import is_fixed_failure
+from features.video.pixels.display import DisplayAdjustments
 from features.video.sampling import Sampling
 from features.video.source import list_images
 from tests.extract.conformance import ArrayVideo

@@ -7,8 +7,8 @@ import pytest
 import torch
 
 from features.extract.feature import Machine
-from features.extract.flow import _local_correlation, raft_network
-from features.extract.flow._local_correlation import LocalCorrelation
+from features.extract.flow import local_correlation, raft_network
+from features.extract.flow.local_correlation import LocalCorrelation
 from features.extract.flow.raft_network import LEVELS, CorrelationPyramid, Raft
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe
@@ -26,7 +26,7 @@ def maps_and_grid(n=2, h=17, w=23):
 
 @pytest.mark.parametrize(("radius", "shape"), [(3, (2, 17, 23)), (4, (1, 25, 16))])
 def test_look_up_equals_the_volume_for_any_motion(radius, shape, monkeypatch):
-    monkeypatch.setattr(_local_correlation, "CPU_GATHER_BYTES", 300_000)
+    monkeypatch.setattr(local_correlation, "CPU_GATHER_BYTES", 300_000)
     first, second, grid = maps_and_grid(*shape)
     local = LocalCorrelation(first, second, radius, LEVELS)
     volume = CorrelationPyramid(first, second, radius)

@@ -5,7 +5,7 @@ import numpy as np
 import pytest
 
 from features.errors import ConfigError
-from features.extract.flow._camera import camera_shift, stabilise
+from features.extract.flow.camera import camera_shift, stabilise
 from features.extract.flow.dis import DisRecipe
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.motion.recipe import MotionRecipe

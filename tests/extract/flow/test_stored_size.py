@@ -19,11 +19,11 @@ from features.extract.frames.recipe import FramesRecipe
 from features.extract.motion.recipe import MotionRecipe
 from features.extract.rows import raw_scale, read_frame_range
 from features.recipe import Context
-from features.store._formats.checksums import array_digest
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
+from features.store.arrays.unpacked import UnpackedArtifact
 from features.store.artifact import Artifact, read_artifact
+from features.store.formats.checksums import array_digest
 from features.store.store import Store
-from features.store.unpacked import UnpackedArtifact
 from tests.extract.conformance import ArrayVideo
 
 CONTEXT = Context("folder", (), {"frames": FramesRecipe()})

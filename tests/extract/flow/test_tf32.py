@@ -6,8 +6,8 @@ import pytest
 import torch
 from torch.utils._python_dispatch import TorchDispatchMode
 
-from features.extract.flow._local_correlation import LocalCorrelation
 from features.extract.flow.flownet2_network import warp
+from features.extract.flow.local_correlation import LocalCorrelation
 from features.extract.flow.raft_network import LEVELS, CorrelationPyramid, Raft
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe

@@ -45,7 +45,7 @@ def test_missing_numba_is_reported_when_planning(monkeypatch):
 
 
 def test_a_failed_import_is_reported_when_loading(monkeypatch):
-    monkeypatch.setitem(sys.modules, "features.extract.flow._tvl1.pyramid", None)
+    monkeypatch.setitem(sys.modules, "features.extract.flow.tvl1_kernels.pyramid", None)
     with pytest.raises(PackageMissing, match=r"needs numba, which does not load \(.+\); run pip install"):
         resolve("denseflow").load(Machine())
 

@@ -13,10 +13,10 @@ import numpy as np
 import pytest
 
 from features.extract.feature import Machine
-from features.extract.flow._tvl1.jit import kernel
-from features.extract.flow._tvl1.pyramid import VARIANTS
-from features.extract.flow._tvl1.warping import DataTerm
 from features.extract.flow.tvl1 import Tvl1Backend, Tvl1Recipe
+from features.extract.flow.tvl1_kernels.jit import kernel
+from features.extract.flow.tvl1_kernels.pyramid import VARIANTS
+from features.extract.flow.tvl1_kernels.warping import DataTerm
 from features.extract.frames.recipe import FramesRecipe
 from tests.extract.conformance import ArrayVideo, FlowAccuracyConformance, panned, texture
 from tests.extract.flow.tvl1_reference import reference_flow

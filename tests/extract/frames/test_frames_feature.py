@@ -12,10 +12,10 @@ from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.frames.stored import StoredFrames, decode_jpeg, encode_jpeg
 from features.recipe import Context
-from features.store._formats.ranges import LocalRanges
-from features.store.excerpt import ArtifactExcerpt
+from features.store.arrays.excerpt import ArtifactExcerpt
+from features.store.arrays.unpacked import UnpackedArtifact
+from features.store.formats.ranges import LocalRanges
 from features.store.store import Store
-from features.store.unpacked import UnpackedArtifact
 from tests.extract.conformance import ArrayVideo, texture
 
 CONTEXT = Context("folder", (), {})

@@ -5,7 +5,7 @@ import numpy as np
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.motion.recipe import MotionExtractor, MotionRecipe
 from features.recipe import Context
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from tests.extract.conformance import ArrayVideo
 
 FPS = 25

@@ -8,8 +8,8 @@ import pytest
 
 from features.extract.feature import Machine
 from features.extract.flow.dis import DisBackend
-from features.models.unusual._measurements.camera_motion import camera_moves
-from features.models.unusual._measurements.speeds import gated_window_speeds
+from features.models.unusual.measurements.camera_motion import camera_moves
+from features.models.unusual.measurements.speeds import gated_window_speeds
 from tests.extract.conformance import ArrayVideo, texture
 from tests.extract.motion.extraction import FPS, extract_arrays, resolve
 

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 import features
-from features.extract.motion._repeats import Step, spread_stalls
+from features.extract.motion.repeats import Step, spread_stalls
 
 
 def spread(speeds, elapsed=None, seconds=None):

@@ -17,10 +17,10 @@ from features.extract.objects.motion import incoming_flow_indices, pose_velociti
 from features.extract.objects.recipe import ObjectsRecipe, to_box_rows
 from features.extract.poses.table import PosesWriter, people_to_rows, write_tracks
 from features.recipe import Context, Recipe
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
+from features.store.arrays.table import TableWriter
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.store import Store
-from features.store.table import TableWriter
 from tests.extract.objects.recipes import FRAMES, RECIPES
 
 HEIGHT, WIDTH, COUNT = 48, 64, 4

@@ -13,7 +13,7 @@ from features.extract.boxes.backend import COLUMNS as BOX_COLUMNS
 from features.extract.feature import Machine
 from features.extract.poses.backend import FramePoses, PoseBackend
 from features.extract.poses.table import COLUMNS, JOINTS
-from features.store.table import Table
+from features.store.arrays.table import Table
 from tests.extract.boxes.boxes_conformance import ArrayVideo
 
 # Only detectors give boxes a score.
@@ -85,7 +85,7 @@ class PosesConformance:
     def test_block_and_batch_size_do_not_affect_poses(self, monkeypatch):
         expected = self.poses(spots())
         for block, batch in ((1, 1), (96 * 128 * 3 * 3, 2), (1 << 26, 7)):
-            monkeypatch.setattr("features.extract._video_input.BLOCK_BYTES", block)
+            monkeypatch.setattr("features.extract.video_input.BLOCK_BYTES", block)
             for (one, _), (other, _) in zip(expected, self.poses(spots(), batch), strict=True):
                 np.testing.assert_allclose(one, other, atol=1e-4, err_msg=f"{block} bytes, {batch} at once")
 

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from features.datasets.people import make_people
-from features.extract.poses import _reader
+from features.extract.poses import reader as _reader
 from features.extract.poses.table import read_people
 from features.store.store import Store
 from tests.support.stored_poses import write_poses

@@ -13,7 +13,7 @@ from features.extract.cuts import Segment
 from features.extract.feature import VideoInput
 from features.extract.poses.backend import pose_rows
 from features.extract.poses.top_down import ORIGINS, estimate_in_boxes
-from features.store.table import Table
+from features.store.arrays.table import Table
 from features.video import confirmation, reading
 from features.video.sampling import Sampling
 from tests.support.seekable_videos import VIDEOS, damage

@@ -21,7 +21,7 @@ from features.extract.pretrained import downloads
 from features.extract.pretrained.catalog import CatalogEntry, load_catalog
 from features.extract.pretrained.integrity import git_blob_id
 from features.extract.pretrained.weights import find_weights
-from features.store import retry
+from features.store.sharing import retry
 
 CONTENT = bytes(range(256)) * 8
 SHA256 = hashlib.sha256(CONTENT).hexdigest()

@@ -19,8 +19,8 @@ from features.errors import Unwritable, WeightsError
 from features.extract.pretrained import downloads
 from features.extract.pretrained.catalog import CatalogEntry
 from features.extract.pretrained.downloads import download_catalog_file, weights_problem
-from features.store import retry
 from features.store.layout import CHECKSUM_FILE
+from features.store.sharing import retry
 from tests.support.full_disk import files_ending_at
 
 CONTENT = bytes(range(256)) * 4000

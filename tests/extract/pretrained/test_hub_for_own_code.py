@@ -8,15 +8,15 @@ from pathlib import Path
 import pytest
 from huggingface_hub import snapshot_download
 
-from features.config.trained import relocate_weights
+from features.config.trained.loading import relocate_weights
 from features.errors import ConfigError, MissingWeights, WeightsError
 from features.extract.adapters.huggingface import require_task, resolve_hub_model
 from features.extract.adapters.timm_models import find_timm_model
-from features.extract.clips._function import FunctionRecipe
+from features.extract.clips.function import FunctionRecipe
 from features.extract.pretrained.hub_downloads import download_from_hub
 from features.extract.pretrained.missing import download_all, missing_weights, offline_instructions
 from features.extract.pretrained.weights import allow_missing_weights, find_weights
-from features.pipeline._commands import launcher, weights_prompt
+from features.pipeline.commands import launcher, weights_prompt
 from features.recipe import Context
 from tests.support.commands import commands
 from tests.support.in_process import in_this_process

@@ -7,7 +7,7 @@ import pytest
 from features.cli import main
 from features.extract.pretrained import downloads
 from features.extract.pretrained.catalog import CatalogEntry
-from features.store import retry
+from features.store.sharing import retry
 from tests.support.web_server import serving
 
 CONTENT, TOKEN, PATH = bytes(range(256)) * 100, "hf_secret", "/lab/net/resolve/main/net.pt"
@@ -21,7 +21,7 @@ def servers(monkeypatch, tmp_path):
     with serving(tmp_path / "site") as mirror, serving(tmp_path / "site") as other:
         digest = hashlib.sha256(CONTENT).hexdigest()
         entry = CatalogEntry(url=f"{other.address}/publisher", mirrors=(f"{other.address}/hub{PATH}",), sha256=digest)
-        monkeypatch.setattr(downloads, "_HUB", f"{other.address}/hub/")
+        monkeypatch.setattr(downloads, "HUB", f"{other.address}/hub/")
         monkeypatch.setattr(downloads, "load_catalog", lambda: {"raft-small.pth": entry})
         monkeypatch.setattr("huggingface_hub.constants.HF_HUB_DISABLE_IMPLICIT_TOKEN", False)
         monkeypatch.setenv("HF_ENDPOINT", mirror.address)

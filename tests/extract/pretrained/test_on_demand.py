@@ -10,9 +10,9 @@ from features.errors import WeightsError, WeightsUnavailable
 from features.extract.pretrained import downloads
 from features.extract.pretrained.catalog import load_catalog
 from features.extract.pretrained.weights import find_weights, weights_path
-from features.pipeline._commands.weights_prompt import get_missing_weights
-from features.pipeline._planning.inspection import inspect_run
-from features.pipeline._planning.planner import draft_plan, save_plan
+from features.pipeline.commands.weights_prompt import get_missing_weights
+from features.pipeline.planning.inspection import inspect_run
+from features.pipeline.planning.planner import draft_plan, save_plan
 from tests.support.lab import Lab, write_video
 
 NAME, CONTENT = "mobilenet_v2_imagenet.pt", b"a network"

@@ -4,14 +4,14 @@ from pathlib import Path
 
 import pytest
 
-from features.config._programs import OwnPrograms
-from features.config.trained import relocate_weights
+from features.config.trained.loading import relocate_weights
+from features.config.trained.programs import OwnPrograms
 from features.errors import FeaturesError, MissingWeights
 from features.extract.adapters import openmmlab
 from features.extract.adapters.huggingface import find_model
 from features.extract.poses.alphapose import PROGRAM, _find_checkout, _find_in_checkout
-from features.extract.pretrained._own_weights import find_own_weights
 from features.extract.pretrained.missing import offline_instructions
+from features.extract.pretrained.own_weights import find_own_weights
 from features.extract.pretrained.weights import find_weights, placeholder_weights
 
 FOLDERS = [Path("weights")]

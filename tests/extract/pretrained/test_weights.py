@@ -16,7 +16,7 @@ from features.errors import ConfigError, MissingWeights, WeightsError
 from features.extract.pretrained.weights import find_weights, load_state_dict, weights_path
 from features.extract.runtime.devices import configure_machine, inference
 from features.extract.runtime.networks import NumpyRunner
-from features.utils import _hashing
+from features.utils.files import hashing
 from tests.support.pickles import nested, opcodes
 
 
@@ -183,7 +183,7 @@ def test_file_that_would_crash_or_hang_torch_is_rejected(tmp_path, content, reas
 
 @pytest.mark.parametrize("age", [0, 60])
 def test_weights_that_are_overwritten_with_equal_size_and_time_get_a_new_digest(tmp_path, monkeypatch, age):
-    monkeypatch.setattr(_hashing, "time", SimpleNamespace(time=lambda: time.time() + age, monotonic=time.monotonic))
+    monkeypatch.setattr(hashing, "time", SimpleNamespace(time=lambda: time.time() + age, monotonic=time.monotonic))
     for content in (b"one", b"two"):
         time.sleep(0.02 if age else 0)  # a tick of the file system's clock
         (tmp_path / "net.pt").write_bytes(content)

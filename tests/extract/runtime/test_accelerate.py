@@ -6,8 +6,8 @@ import pytest
 import torch
 from torch import nn
 
-from features.extract.clips._networks.inception import InceptionI3d
-from features.extract.clips._networks.resnet3d import ResNet3d
+from features.extract.clips.networks.inception import InceptionI3d
+from features.extract.clips.networks.resnet3d import ResNet3d
 from features.extract.flow.raft_network import Raft, RaftEncoding
 from features.extract.runtime.accelerate import optimize_for_inference
 from features.extract.runtime.networks import init_random

@@ -89,7 +89,7 @@ def test_cpu_is_always_available() -> None:
 
 def test_gpu_is_required_only_if_requested(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(devices, "gpu_count", lambda: 1)
-    monkeypatch.setattr(devices, "_test_device", lambda device: None)
+    monkeypatch.setattr(devices, "test_device", lambda device: None)
     machines = [configure_machine(device, 1) for device in ("auto", "cuda", "cuda:0")]
     assert [(machine.device, machine.required) for machine in machines] == [
         ("cuda:0", False),

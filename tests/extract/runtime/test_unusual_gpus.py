@@ -22,8 +22,8 @@ from features.extract.runtime import gpus
 from features.extract.runtime.devices import deterministic_float32
 from features.extract.runtime.onnx_session import open_session, run_padded
 from features.models.training import deterministic_mode
-from features.pipeline._state.receipts import Receipt
 from features.pipeline.estimates.measurements import MeasuredRates
+from features.pipeline.state.receipts import Receipt
 from tests.extract.poses.nets import heatmap_net
 from tests.support.mock_gpu import Gpu, gpu
 
@@ -80,7 +80,7 @@ def test_auto_records_the_device_that_computed(card, supported, device, tmp_path
     card.supported = supported
     machine = Machine("cuda:0", 2, required=False)
     monkeypatch.setattr(
-        "features.pipeline.steps.extract_video.configure_machine",
+        "features.pipeline.steps.extraction.video.configure_machine",
         lambda device, threads: Machine() if device == "cpu" else machine,
     )
     poses = {"backend": "onnx", "weights": str(heatmap_net(tmp_path / "net.onnx")), "origins": ["motion"]}

@@ -6,7 +6,7 @@ from typing import Any
 
 import numpy as np
 
-from bench._support.tracking_metrics import Trajectories
+from bench.support.tracking_metrics import Trajectories
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.tracks.backend import Detections

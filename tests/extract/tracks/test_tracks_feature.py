@@ -12,9 +12,9 @@ from features.extract.frames.recipe import FramesRecipe
 from features.extract.poses.table import PosesWriter, people_to_rows, read_people, tracks_match_poses
 from features.extract.tracks.recipe import TracksRecipe
 from features.recipe import Context, Recipe
+from features.store.arrays.table import TableWriter
 from features.store.digest import artifact_key
 from features.store.store import Store
-from features.store.table import TableWriter
 from tests.extract.tracks.scenes import TWO_WAY, UndecodableVideo, walk
 
 FRAMES = 12

@@ -10,7 +10,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from bench._support.tracking_metrics import TrackingCounts, Trajectories, count_tracking_errors
+from bench.support.tracking_metrics import TrackingCounts, Trajectories, count_tracking_errors
 from features.extract.boxes.backend import blocks_with_neighbours
 from features.extract.boxes.onnx import OnnxDetectorRecipe
 from features.extract.feature import Machine

@@ -6,10 +6,10 @@ import numpy as np
 import pytest
 from scipy.optimize import linear_sum_assignment
 
-from features.extract.tracks._two_way import choose_links, extend_tracks, merge_passes
 from features.extract.tracks.backend import Detections
 from features.extract.tracks.bytetrack import ByteTrackRecipe
 from features.extract.tracks.online import OnlineTrackerRecipe
+from features.extract.tracks.two_way import choose_links, extend_tracks, merge_passes
 from tests.extract.tracks.scenes import BACKENDS, TWO_WAY, UndecodableVideo, ids_of, table, tracker, walk
 
 FPS = 25

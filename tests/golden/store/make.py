@@ -9,10 +9,10 @@ from pathlib import Path
 
 import numpy as np
 
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
+from features.store.arrays.table import TableWriter
 from features.store.artifact import RESIZED_FORMAT_VERSION, open_writer
 from features.store.layout import SUFFIXES
-from features.store.table import TableWriter
 
 HERE = Path(__file__).parent
 KEY = hashlib.sha256(b"stored sample").hexdigest()

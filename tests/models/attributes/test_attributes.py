@@ -16,9 +16,9 @@ from features.models.attributes.density import VelocityGmm
 from features.models.attributes.recipe import AttributesRecipe
 from features.models.base import Features
 from features.recipe import Context
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
+from features.store.arrays.table import TableWriter
 from features.store.store import Store
-from features.store.table import TableWriter
 from tests.models.training import assert_equal, score, score_arrays, train
 from tests.support.parts import assert_same_in_parts
 

@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 from scipy.ndimage import gaussian_filter1d
 
-from features.evaluate.metrics import LabelledFrames, auc, pool_frames
+from features.evaluate.metrics.frame_level import LabelledFrames, auc, pool_frames
+from features.extract.clips.preprocessing.view import Resize, View
 from features.extract.clips.presets import PRESETS
-from features.extract.clips.view import Resize, View
 from features.extract.objects.appearance import preprocess_crops
 from features.extract.objects.motion import flow_velocities
 from features.extract.objects.recipe import to_box_rows

@@ -14,8 +14,8 @@ from features.models.attributes.memory import convert_velocities
 from features.models.attributes.recipe import AttributesRecipe
 from features.models.base import Features
 from features.recipe import Context
-from features.store.arrays import ArraySpec
-from features.store.table import TableWriter
+from features.store.arrays.specs import ArraySpec
+from features.store.arrays.table import TableWriter
 from tests.models.training import score, train
 
 pytestmark = pytest.mark.integration

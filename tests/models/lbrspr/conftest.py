@@ -9,9 +9,9 @@ import pytest
 from features.extract.boxes.backend import COLUMNS
 from features.models.base import Features
 from features.recipe import Recipe
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
+from features.store.arrays.table import TableWriter
 from features.store.store import Store
-from features.store.table import TableWriter
 
 HEIGHT, WIDTH = 158, 238
 

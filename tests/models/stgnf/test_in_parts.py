@@ -11,7 +11,7 @@ from tests.support.stored_poses import RUNNER, crowd, stored_crowd, write_labels
 
 pytestmark = pytest.mark.parametrize("rule", ["sound", "published"])
 
-POSES = {"extract.poses._reader.BATCH_ROWS": 20}
+POSES = {"extract.poses.reader.BATCH_ROWS": 20}
 OPTIONS = {"seg_len": 8, "seg_stride": 3, "num_transform": 1, "K": 1, "epochs": 1}
 
 

@@ -81,7 +81,7 @@ def test_the_pose_attribute_of_objects_follows_a_fall_too(hidden):
     def last_pose(joints, **options):
         entries = {"poses": "import", "tracks": "import", "objects": {"look": "off", **options}}
         recipe = resolve(read_config({"features": entries, "models": []}), "plaza").feature("objects")
-        return recipe.load(Machine())._postures(make_people(FRAMES, np.zeros(100), joints), [])[-1]
+        return recipe.load(Machine())._normalised_poses(make_people(FRAMES, np.zeros(100), joints), [])[-1]
 
     truth = skeletons(PATH, *MOTIONS["falls"])
     partial = without(truth, HIDDEN[hidden])

@@ -5,18 +5,18 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from features.models.unusual._cues.speed_cue import SpeedCue
-from features.models.unusual._evidence import ranking_weight
-from features.models.unusual._measurements.traffic import find_traffic
-from features.models.unusual._views.camera_signature import CameraSignature
 from features.models.unusual.blocks import Block
 from features.models.unusual.camera_model import CameraModel
 from features.models.unusual.cue import CueContext
+from features.models.unusual.cues.speed_cue import SpeedCue
+from features.models.unusual.evidence import ranking_weight
+from features.models.unusual.measurements.traffic import find_traffic
 from features.models.unusual.recipe import CUES, cue_class
 from features.models.unusual.return_period import ReturnPeriodModel
 from features.models.unusual.score_scale import can_alarm, score_scales
 from features.models.unusual.scorer import Detector
 from features.models.unusual.statistics import describe_sensitivity
+from features.models.unusual.views.camera_signature import CameraSignature
 
 FPS, GRID, SECONDS = 10, (32, 48), 12
 TIMES = np.arange(SECONDS * FPS) / FPS

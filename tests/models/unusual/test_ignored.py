@@ -9,13 +9,13 @@ from PIL import Image
 from features.datasets.people import make_people
 from features.errors import ConfigError
 from features.extract.parameters import validate_options
-from features.models.unusual._cues.appearance_cue import AppearanceCue
-from features.models.unusual._cues.stationary_cue import StationaryCue
 from features.models.unusual.blocks import Block, Samples
 from features.models.unusual.cue import CueContext
+from features.models.unusual.cues.appearance_cue import AppearanceCue
+from features.models.unusual.cues.stationary_cue import StationaryCue
 from features.models.unusual.ignored import without_regions
 from features.models.unusual.recipe import UnusualRecipe
-from features.video.stored_regions import stored_mask, to_stored_region
+from features.video.regions.stored import stored_mask, to_stored_region
 
 LEFT = "0%,0% 49%,0% 49%,100% 0%,100%"
 

@@ -3,14 +3,14 @@
 import numpy as np
 import pytest
 
-from features.evaluate.events import file_events, top_events
+from features.evaluate.events.ranking import file_events, top_events
+from features.evaluate.events.timelines import ScoredFile, Timeline
 from features.evaluate.scores import Scores
-from features.evaluate.timelines import ScoredFile, Timeline
 from features.models.scores import ScoresWriter
-from features.models.unusual._stays import find_stays
 from features.models.unusual.cue import Detections
 from features.models.unusual.recipe import UnusualRecipe
-from features.pipeline.steps.alarm_clips import plan_alarm_clips
+from features.models.unusual.stays import find_stays
+from features.pipeline.steps.reporting.alarm_clips import plan_alarm_clips
 from features.report.data import ReportVideo
 from tests.models.training import score, train
 from tests.models.unusual.test_timeline import FPS, recording, write_files

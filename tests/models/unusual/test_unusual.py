@@ -12,7 +12,7 @@ from features.evaluate.scores import Scores
 from features.models.base import Features
 from features.models.unusual.recipe import UnusualRecipe
 from features.recipe import Context
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.store import Store
 from tests.models.training import score, train
 

@@ -11,8 +11,8 @@ from features import registry
 from features.config.resolve import resolve
 from features.datasets.base import ABNORMAL, Annotation
 from features.errors import ConfigError
-from features.pipeline._planning.run_loader import open_run
-from features.pipeline._state.run import Run
+from features.pipeline.planning.run_loader import open_run
+from features.pipeline.state.run import Run
 from tests.datasets import layouts
 from tests.extract.clips.tiny import VIEW
 from tests.support.lab import Lab, computed, planned, write_video

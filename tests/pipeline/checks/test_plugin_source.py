@@ -7,9 +7,9 @@ import pytest
 
 import features
 from features import registry
-from features._user_code.failures import plugin_error
 from features.config.stages import unfreeze_recipe
 from features.errors import ConfigError
+from features.user_code.failures import plugin_error
 from tests.support.plugin_backends import install
 
 PLUGIN = """

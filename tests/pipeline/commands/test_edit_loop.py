@@ -11,12 +11,13 @@ import yaml
 import features
 from features.cli import main
 from features.evaluate import evaluation
-from features.pipeline._commands import launcher
-from features.pipeline._commands.launcher import run_workflow
-from features.pipeline._jobs.job import PROGRESS_FOLDER, Job
-from features.pipeline._state.receipts import write_receipt
-from features.pipeline.steps import previews, report
-from features.report._media import previews as encoding
+from features.pipeline.commands import launcher
+from features.pipeline.commands.launcher import run_workflow
+from features.pipeline.jobs.job import PROGRESS_FOLDER, Job
+from features.pipeline.state.receipts import write_receipt
+from features.pipeline.steps import report
+from features.pipeline.steps.reporting import previews
+from features.report.media import previews as encoding
 from tests.support.in_process import in_this_process
 from tests.support.lab import do, order, write_video
 from tests.support.workflow import snakemake

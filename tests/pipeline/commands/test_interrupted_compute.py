@@ -196,7 +196,7 @@ def test_a_plug_in_may_catch_its_own_alarm(monkeypatch):
         with pytest.raises(TimeoutError):
             expire()
 
-    monkeypatch.setattr("features._user_code.failures._plugin_packages", lambda: {"tests"})
+    monkeypatch.setattr("features.user_code.failures.plugin_packages", lambda: {"tests"})
     with raising_on_signal(TimeoutError) as expire:
         signal_in(monkeypatch, np.lib.format, "open_memmap", catch_alarm)
         assert (compute("flow")["flow"][:] == 1).all()

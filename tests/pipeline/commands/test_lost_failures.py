@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 import features
-from features._user_code.provenance import _git_state
+from features.user_code.provenance import _git_state
 from tests.support.lab import write_video
 
 pytestmark = pytest.mark.integration

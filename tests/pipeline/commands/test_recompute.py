@@ -10,12 +10,12 @@ import yaml
 
 from features.cli import main
 from features.errors import NotStored
-from features.pipeline._commands.recompute import RecomputeDifference, recompute
-from features.pipeline._planning.run_loader import open_run
-from features.pipeline._state.run import Run
-from features.store.arrays import ArraySpec
+from features.pipeline.commands.recompute import RecomputeDifference, recompute
+from features.pipeline.planning.run_loader import open_run
+from features.pipeline.state.run import Run
+from features.store.arrays.lazy import max_abs_difference
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import Artifact
-from features.store.lazy import max_abs_difference
 from tests.support.lab import Lab
 
 pytestmark = pytest.mark.integration

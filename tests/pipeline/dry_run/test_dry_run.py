@@ -185,7 +185,7 @@ def test_a_dry_run_notes_nothing_in_the_scan_cache(tmp_path, monkeypatch):
     monkeypatch.delenv("FEATURES_PLAN", raising=False)
     write_project(models=[])
     with monkeypatch.context() as patch:
-        patch.setattr("features.video._scan_cache.signature.SETTLED_NS", 10**15)
+        patch.setattr("features.video.scan_cache.signature.SETTLED_NS", 10**15)
         run_in_process()
     time.sleep(2)  # until the videos have settled
 

@@ -15,10 +15,10 @@ import yaml
 from sklearn.metrics import accuracy_score, confusion_matrix
 
 from features import Scores
-from features._user_code.provenance import _git_state
 from features.cli import main
-from features.report._results.wide import STRUT
+from features.report.results.wide import STRUT
 from features.store.library import Library
+from features.user_code.provenance import _git_state
 from tests.datasets.weak_layouts import lines, pickled
 from tests.support.lab import Lab
 from tests.support.runs_output import runs

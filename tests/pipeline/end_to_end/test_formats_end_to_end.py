@@ -6,8 +6,8 @@ import sys
 
 import pytest
 
-from features.pipeline._planning.run_loader import open_run
-from features.store._inspection.verify import verify_artifact
+from features.pipeline.planning.run_loader import open_run
+from features.store.inspection.verify import verify_artifact
 from tests.support.lab import Lab, computed, planned, write_video
 
 pytestmark = pytest.mark.integration

@@ -5,7 +5,7 @@ import pytest
 
 import features
 from features.errors import ConfigError
-from features.pipeline._planning.run_loader import open_run
+from features.pipeline.planning.run_loader import open_run
 from features.store.digest import artifact_key
 from tests.support.lab import Lab, write_video
 

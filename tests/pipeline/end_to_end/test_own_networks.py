@@ -5,7 +5,7 @@ import pytest
 
 from features.errors import StoreError
 from features.extract.boxes.recipe import BoxesRecipe
-from features.store.invariants import Invariant
+from features.store.arrays.invariants import Invariant
 from features.store.store import Store
 from tests.extract.onnx_models import CELLS, one_row, save_mmdeploy, save_network
 from tests.support.lab import Lab, computed, write_video

@@ -18,11 +18,11 @@ from examples.extending.usual import UsualRecipe
 from features import registry
 from features.cli import main
 from features.config.stages import unfreeze_recipe
-from features.datasets._holdout import HoldOutOptions
 from features.datasets.base import DatasetOptions
+from features.datasets.holdout import HoldOutOptions
 from features.errors import ConfigError
-from features.extract.clips.view import View
-from features.pipeline._commands import launcher
+from features.extract.clips.preprocessing.view import View
+from features.pipeline.commands import launcher
 from features.plugin import BoxBackend, Context, FrameBlock, Machine, unscored_rows
 from features.recipe import Recipe, Weights
 from tests.support import plugin_backends

@@ -56,7 +56,7 @@ def project(tmp_path_factory):
 @pytest.fixture(autouse=True)
 def in_project(project, monkeypatch):
     monkeypatch.chdir(project.folder)
-    monkeypatch.setattr("features.cli.shared._runs_export.FIGURE_FORMATS", ["svg"])
+    monkeypatch.setattr("features.cli.shared.runs_export.FIGURE_FORMATS", ["svg"])
 
 
 def test_every_output_says_that_frames_were_sampled(capsys):

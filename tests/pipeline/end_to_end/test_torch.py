@@ -16,7 +16,7 @@ import features
 from features.cli import main
 from features.errors import NoSpace, NotStored, SourceError, StoreError
 from features.extract.frames.stored import StoredFrames
-from features.store import unpacked
+from features.store.arrays import unpacked
 from features.store.commit import Disk
 from features.torch import Shuffled, Streamed, Windows, collate, persons
 from features.video.sampling import Sampling
@@ -248,7 +248,7 @@ def test_frames_of_a_published_store_have_its_sampling(finished, monkeypatch):
     assert main(["publish", str(published), "videos/flow", "--store", str(store)]) == 0
     own, theirs = (Windows(each, "videos", ["frames"], length=3, root=finished.videos) for each in (store, published))
     assert own[1]["frames"].shape == (3, 36, 48, 3) and torch.equal(own[1]["frames"], theirs[1]["frames"])
-    monkeypatch.setattr("features.pipeline._commands.source_windows._sampling", lambda manifest: Sampling())
+    monkeypatch.setattr("features.pipeline.commands.source_windows._sampling", lambda manifest: Sampling())
     with pytest.raises(StoreError, match="does not record how the frames"):
         Windows(published, "videos", ["frames"], length=3, root=finished.videos)
 

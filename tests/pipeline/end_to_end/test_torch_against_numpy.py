@@ -14,7 +14,7 @@ from torch.utils.data import default_collate
 import features
 from features.errors import ConfigError, NotStored, StoreError
 from features.extract.poses.table import COLUMNS
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.manifest import new_manifest
 from features.store.store import Store
 from features.torch import Bags, Shuffled, Streamed, Windows, collate, persons
@@ -72,7 +72,7 @@ def store(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
     }
     videos = {name: key_of(name) for name in FRAMES}
     manifest = new_manifest(store.path.parent, {"lobby": videos}, {"lobby": keys}, {}, "config.yaml")
-    store.write_root(manifest.name, replace(manifest, facts={"lobby": json.dumps(facts)}))
+    store.write_manifest(manifest.name, replace(manifest, facts={"lobby": json.dumps(facts)}))
     return store.path
 
 

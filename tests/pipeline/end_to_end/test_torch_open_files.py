@@ -14,9 +14,9 @@ import pytest
 from features.extract.clips.table import ClipRows, ClipsWriter
 from features.extract.flow.backend import flow_array_spec
 from features.models.base import Features
+from features.store.arrays.unpacked import UnpackedArtifact
 from features.store.artifact import Artifact, open_writer
 from features.store.layout import SUFFIXES
-from features.store.unpacked import UnpackedArtifact
 from tests.support.paths import PROJECT
 
 VIDEOS, FRAMES, EPOCHS = 270, 4, 2

@@ -12,11 +12,11 @@ from sklearn.metrics import roc_auc_score
 
 from features.config.resolve import resolve
 from features.config.schema import read_config
-from features.evaluate._caveats import OPTIONS_FROM_TEST_LABELS as CHOSEN
+from features.evaluate.caveats import OPTIONS_FROM_TEST_LABELS as CHOSEN
 from features.evaluate.evaluation import Evaluation, ResultRow
-from features.report._results.earlier_caveats import with_validation
-from features.report._results.options import model_options
-from features.report._results.rows import manifest_rows
+from features.report.results.caveats.earlier import with_validation
+from features.report.results.options import model_options
+from features.report.results.rows import manifest_rows
 from features.store.library import Library
 from features.store.manifest import Manifest
 from features.store.store import Store

@@ -8,12 +8,12 @@ import numpy as np
 import pytest
 
 from features.errors import NoSpace
-from features.pipeline._planning.inspection import inspect_run
-from features.pipeline._planning.run_loader import open_run
 from features.pipeline.estimates import sizes
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.measurements import MeasuredRates
 from features.pipeline.estimates.steps import estimate_steps
+from features.pipeline.planning.inspection import inspect_run
+from features.pipeline.planning.run_loader import open_run
 from tests.extract.conformance import panned
 from tests.extract.poses.nets import heatmap_net
 from tests.support.lab import Lab

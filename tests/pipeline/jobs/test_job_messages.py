@@ -6,14 +6,14 @@ from contextlib import ExitStack
 import pytest
 import torch
 
-from features.cli.shared.progress import show_progress
-from features.models._progress import listening, training_part
+from features.cli.shared.running.progress import show_progress
+from features.models.progress import reporting_to, training_part
 from features.models.training import CheckpointPaths, TrainingSchedule, train_steps
-from features.pipeline._commands.launcher import RuleProgress
-from features.pipeline._jobs import artifact_wait
-from features.pipeline._jobs.job_logging import LOGGER
-from features.pipeline._jobs.job_warnings import WarningPrinter, forwarding_warnings
-from features.pipeline._jobs.training_progress import TrainingProgress, read_estimate
+from features.pipeline.commands.launcher import RuleProgress
+from features.pipeline.jobs import artifact_wait
+from features.pipeline.jobs.job_logging import LOGGER
+from features.pipeline.jobs.job_warnings import WarningPrinter, forwarding_warnings
+from features.pipeline.jobs.training_progress import TrainingProgress, read_estimate
 from features.store.store import Store
 from tests.support.lab import write_video
 
@@ -35,7 +35,7 @@ def test_each_warning_is_printed_once_unless_the_summary_has_it(tmp_path, capsys
 def test_every_step_of_a_fold_reports_its_share(tmp_path):
     network, fractions = torch.nn.Linear(1, 1), []
     schedule, state = TrainingSchedule(4, 0.1, 0.0, 0, 0), CheckpointPaths(tmp_path, "run")
-    with listening(fractions.append), training_part(1, 1, 2):
+    with reporting_to(fractions.append), training_part(1, 1, 2):
         train_steps(network, lambda step: network(torch.ones(1)), schedule, state, lambda line: None)
     assert fractions == [0.625, 0.75, 0.875, 1.0]
 

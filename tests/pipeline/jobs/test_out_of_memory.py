@@ -7,10 +7,10 @@ import torch
 
 from features.errors import FeaturesError
 from features.extract.flow.backend import FlowBackend
-from features.pipeline._jobs.job import Job
-from features.pipeline._jobs.out_of_memory import _may_be_out_of_gpu_memory, is_out_of_memory, out_of_memory_message
+from features.pipeline.jobs.job import Job
+from features.pipeline.jobs.out_of_memory import is_out_of_memory, may_be_out_of_gpu_memory, out_of_memory_message
 from features.pipeline.steps.extract import ExtractionJob
-from features.pipeline.steps.worker_pool import process_videos
+from features.pipeline.steps.extraction.worker_pool import process_videos
 from tests.support.lab import Lab, do, order, write_receipt
 
 GPU = torch.OutOfMemoryError("CUDA out of memory. Tried to allocate 2.00 GiB")
@@ -58,7 +58,7 @@ def run_flow(lab: Lab, monkeypatch: pytest.MonkeyPatch, error: Exception, fits: 
             write_receipt(plan, do(plan, rule, batch.id))
     batch = ExtractionJob(Job(plan, "flow", plan.batches["flow"][0].id, 1), "flow")
     batch.work.machine = replace(batch.work.machine, batch=16)
-    process_videos([video.id for video in batch.run.videos], batch.work_on, batch.refuse)
+    process_videos([video.id for video in batch.run.videos], batch.work_on, batch.reject)
     return batch
 
 
@@ -72,7 +72,7 @@ def test_a_gpu_batch_is_halved_until_it_fits(lab: Lab, monkeypatch: pytest.Monke
 @pytest.mark.parametrize("text", [*GPU_SHORTAGES, *AMBIGUOUS, *OTHER_ERRORS])
 def test_errors_of_gpu_libraries_are_told_apart(text: str) -> None:
     error = RuntimeError(text)
-    assert (is_out_of_memory(error), _may_be_out_of_gpu_memory(error)) == (text in GPU_SHORTAGES, text in AMBIGUOUS)
+    assert (is_out_of_memory(error), may_be_out_of_gpu_memory(error)) == (text in GPU_SHORTAGES, text in AMBIGUOUS)
     if text in GPU_SHORTAGES:
         assert out_of_memory_message(error, "train").startswith("out of GPU memory; lower the model's batch size")
 

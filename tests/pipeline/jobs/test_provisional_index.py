@@ -8,8 +8,8 @@ import pytest
 
 import features
 from features.errors import NotStored
-from features.pipeline._jobs.provisional_index import REPLAN_MARKER
-from features.pipeline._state.receipts import failed_videos
+from features.pipeline.jobs.provisional_index import REPLAN_MARKER
+from features.pipeline.state.receipts import failed_videos
 from features.video.decoder import Decoder
 from features.video.reading import make_index
 from features.video.scan import ScanCache

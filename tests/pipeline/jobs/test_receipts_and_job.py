@@ -12,11 +12,11 @@ from hypothesis import strategies as st
 
 from features.config.schema import read_config
 from features.errors import SourceError
-from features.pipeline._jobs.job import Job, run_job
-from features.pipeline._jobs.job_logging import LOGGER, logging_to
-from features.pipeline._jobs.progress import BatchProgress
-from features.pipeline._state.plan import Batch, Plan, write_plan
-from features.pipeline._state.receipts import Receipt, read_receipts, write_receipt
+from features.pipeline.jobs.job import Job, run_job
+from features.pipeline.jobs.job_logging import LOGGER, logging_to
+from features.pipeline.jobs.progress import BatchProgress
+from features.pipeline.state.plan import Batch, Plan, write_plan
+from features.pipeline.state.receipts import Receipt, read_receipts, write_receipt
 
 any_text = st.text(st.characters(), max_size=20)
 

@@ -15,8 +15,8 @@ from snakemake.settings.types import ResourceSettings
 
 import features
 from features.cluster.resources import Resources
-from features.pipeline._planning.planner import draft_plan
-from features.pipeline._state.receipts import failed_models
+from features.pipeline.planning.planner import draft_plan
+from features.pipeline.state.receipts import failed_models
 from features.pipeline.workflow import Workflow
 from tests.support.workflow import command_line, snakemake
 
@@ -99,7 +99,7 @@ def jobs(lab, asked, resources=ONE_HOST, seconds=(), **settings):
     run = SimpleNamespace(resource_settings=ResourceSettings(**settings), dag_settings=None)
     workflow = Workflow(plan, resources, run, draft=replace(draft, plan=plan))
     receipts = workflow.all("train")(None)
-    return [[batch.name for batch in workflow.plan._batches_of_job("train", Path(each).stem)] for each in receipts]
+    return [[batch.name for batch in workflow.plan.batches_of_job("train", Path(each).stem)] for each in receipts]
 
 
 @pytest.mark.integration

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from features.pipeline._planning.run_loader import open_run
-from features.pipeline.steps.extract_video import Extraction
-from features.store._inspection.verify import verify_artifact
+from features.pipeline.planning.run_loader import open_run
+from features.pipeline.steps.extraction.video import Extraction
+from features.store.inspection.verify import verify_artifact
 from tests.support.lab import Lab, computed, do, planned, write_video
 
 pytestmark = pytest.mark.integration
@@ -127,7 +127,7 @@ def test_video_leased_by_another_job_is_awaited(lab: Lab, monkeypatch: pytest.Mo
             work.write(video, work.scans.index(video.path), run.store, lambda done: None)
         other.close()
 
-    monkeypatch.setattr("features.pipeline._jobs.artifact_wait.sleep", other_ends)
+    monkeypatch.setattr("features.pipeline.jobs.artifact_wait.sleep", other_ends)
     with other:
         assert other.enter_context(run.store.lease("flow", key))
         do(plan, "survey", plan.batches["survey"][0].id)

@@ -6,8 +6,8 @@ import pytest
 
 from features.config.resolve import resolve
 from features.config.schema import read_config
-from features.pipeline._jobs.visible_gpus import set_visible_gpus
-from features.pipeline._state.plan import Batch
+from features.pipeline.jobs.visible_gpus import set_visible_gpus
+from features.pipeline.state.plan import Batch
 from tests.support.plans import plan_in
 
 
@@ -41,7 +41,7 @@ def test_only_a_cpu_job_on_a_cluster_sees_no_card(
         frozen=resolve(config, "plaza").frozen(),
         gpus={"clips": 2},
         batches={rule: [Batch(name, name, 0, 0, 0, 0.0, job=job if "+" in job else "") for name in job.split("+")]},
-        _on_cluster=on_cluster,
+        on_cluster=on_cluster,
     )
 
     set_visible_gpus(plan, rule, job, resources)

@@ -8,7 +8,7 @@ import pytest
 
 from features.cli import main
 from features.config.schema import load_config
-from features.pipeline._planning.planner import make_plan
+from features.pipeline.planning.planner import make_plan
 from features.pipeline.steps import evaluate
 from tests.support.lab import do_all
 

@@ -13,10 +13,10 @@ from features.config.schema import read_config, read_config_keys
 from features.extract.poses.table import read_people
 from features.extract.pretrained.weights import allow_missing_weights
 from features.installation import find_config_file
-from features.pipeline._notices.unscored import DETECTED, measure_coverage
-from features.pipeline._notices.unscored_advice import BOX, describe_remedy
-from features.pipeline._planning.inspection import inspect_run
-from features.pipeline.steps.caveats import _count_untracked
+from features.pipeline.notices.unscored import DETECTED, measure_coverage
+from features.pipeline.notices.unscored_advice import BOX, describe_remedy
+from features.pipeline.planning.inspection import inspect_run
+from features.pipeline.steps.reporting.caveats import _count_untracked
 from tests.support.lab import Lab
 
 

@@ -6,9 +6,9 @@ import cv2
 import pytest
 
 from features import registry
-from features.pipeline._planning.inspection import inspect_run
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.measurements import MeasuredRates
+from features.pipeline.planning.inspection import inspect_run
 from features.store.store import Store
 from tests.extract.boxes.blobs import crowd, draw
 from tests.support.lab import computed

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from features.cluster.resources import Resources
-from features.pipeline._planning import planner
+from features.pipeline.planning import planner
 
 
 @dataclass
@@ -65,9 +65,9 @@ def functions(monkeypatch):
 def batches_of(work, cores=1, gpus=None, **settings):
     """Return rule -> batches. `gpus` holds the resources that differ from one GPU with one core."""
     if gpus is None:
-        return planner._batches_of(MockForecast(work, **settings), cores)[0]
+        return planner.split_into_batches(MockForecast(work, **settings), cores)[0]
     granted = replace(Resources("cuda", cores, feeding=1, gpus=1), **gpus)
-    return planner._batches_of(MockForecast(work, "cuda", **settings), cores, lambda rule: granted)[0]
+    return planner.split_into_batches(MockForecast(work, "cuda", **settings), cores, lambda rule: granted)[0]
 
 
 def test_a_batch_describes_only_its_own_videos():

@@ -12,12 +12,12 @@ from hypothesis import strategies as st
 from features.cli import main
 from features.cluster.resources import Resources
 from features.errors import Transient
-from features.pipeline._planning import planner
-from features.pipeline._planning.gpu_batches import split_for_gpus
-from features.pipeline._planning.job_dependencies import Dependencies
-from features.pipeline._state.receipts import failed_videos
 from features.pipeline.estimates.forecast import Forecast
-from features.pipeline.steps.extract_video import Extraction
+from features.pipeline.planning import planner
+from features.pipeline.planning.gpu_batches import split_for_gpus
+from features.pipeline.planning.job_dependencies import Dependencies
+from features.pipeline.state.receipts import failed_videos
+from features.pipeline.steps.extraction.video import Extraction
 from tests.support.lab import computed, do_all, lab  # noqa: F401
 from tests.support.large_dataset import TEST_VIDEOS, TRAIN_VIDEOS, large_chain
 

@@ -3,7 +3,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from features.pipeline._planning.planner import MAX_GROUPS, split_into_groups
+from features.pipeline.planning.planner import MAX_GROUPS, split_into_groups
 
 seconds = st.lists(st.floats(0, 5000), min_size=1, max_size=200).map(np.array)
 

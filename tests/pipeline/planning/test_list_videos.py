@@ -11,7 +11,7 @@ from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.datasets.base import Dataset, Recording, Video
 from features.errors import ConfigError
-from features.pipeline._planning.run_loader import list_videos, open_dataset
+from features.pipeline.planning.run_loader import list_videos, open_dataset
 
 RECORDED = Recording(frames=40, height=480, width=856, fps=24.0)
 

@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 
 import features
-from features.pipeline._planning.job_dependencies import Dependencies
-from features.pipeline._planning.planner import draft_plan
-from features.pipeline._snakemake.job_labels import _for_mermaid, job_label
-from features.pipeline._state.plan import Plan
-from features.pipeline._state.receipts import failed_models, write_receipt
-from features.pipeline.steps._partial_report import only_models_failed, record_failures, write_partial_report
+from features.pipeline.planning.job_dependencies import Dependencies
+from features.pipeline.planning.planner import draft_plan
+from features.pipeline.snakemake.job_labels import _for_mermaid, job_label
+from features.pipeline.state.plan import Plan
+from features.pipeline.state.receipts import failed_models, write_receipt
+from features.pipeline.steps.reporting.partial_report import only_models_failed, record_failures, write_partial_report
 from tests.support.lab import Lab, do, order, write_video
 from tests.support.workflow import snakemake
 

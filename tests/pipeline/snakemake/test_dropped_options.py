@@ -7,9 +7,9 @@ import pytest
 from snakemake.cli import parse_args
 from snakemake.settings.types import ResourceSettings
 
-from features.cluster._rule_names import computed_by
-from features.pipeline._snakemake.dropped_options import command_line_notes, default_cores_notes, target_setting_notes
-from features.pipeline._snakemake.selection import RuleNames
+from features.cluster.rule_names import computed_by
+from features.pipeline.snakemake.dropped_options import command_line_notes, default_cores_notes, target_setting_notes
+from features.pipeline.snakemake.selection import RuleNames
 from tests.support.lab import Lab, write_video
 from tests.support.mock_site import install_site
 from tests.support.workflow import snakemake

@@ -6,7 +6,7 @@ import pytest
 from snakemake.settings.types import DAGSettings, ResourceSettings
 from snakemake.sourcecache import LocalSourceFile
 
-from features.pipeline._snakemake.embedding import Import
+from features.pipeline.snakemake.embedding import Import
 
 
 @pytest.mark.parametrize(

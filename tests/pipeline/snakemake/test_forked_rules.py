@@ -6,12 +6,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from features.cluster.resources import _on_this_host
+from features.cluster.resources import on_this_host
 from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.installation import workflow_folder
-from features.pipeline._commands.direct import workflow_files
-from features.pipeline._commands.direct.forked_job import script_object, script_of
+from features.pipeline.commands.direct import workflow_files
+from features.pipeline.commands.direct.forked_job import script_object, script_of
 from features.pipeline.workflow import Workflow
 from tests.support.paths import PROJECT
 from tests.support.plans import batch, plan_in
@@ -42,7 +42,7 @@ def workflow() -> Workflow:
     stages = resolve(config, "plaza")
     batches = {name: [batch("job"), batch("other", group=1)] for name in ("index", *stages.features)}
     plan = plan_in(Path("plan"), config, frozen=stages.frozen(), batches=batches)
-    return Workflow(plan, _on_this_host("cpu", CORES))
+    return Workflow(plan, on_this_host("cpu", CORES))
 
 
 def directive(rule: str, name: str, workflow: Workflow):
@@ -67,7 +67,7 @@ def test_each_job_gets_the_threads_script_and_files_of_its_rule(workflow: Workfl
         )
         threads[name] = forked.threads
 
-    assert threads.keys() == {*workflow.plan._rules, "report"}
+    assert threads.keys() == {*workflow.plan.rules, "report"}
     assert {1, CORES} < set(threads.values())
 
 

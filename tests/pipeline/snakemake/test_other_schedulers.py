@@ -9,7 +9,7 @@ from snakemake.settings.types import ResourceSettings, StorageSettings
 
 from features.cluster.options import SubmissionOptions
 from features.errors import ConfigError
-from features.pipeline._snakemake import drafting
+from features.pipeline.snakemake import drafting
 from tests.support.schedulers import documented_options, write_program
 from tests.support.workflow import snakemake
 
@@ -101,7 +101,7 @@ def test_only_a_local_run_limits_its_gpu_jobs_by_itself(executor, stated, expect
 def test_only_a_local_plan_leaves_the_device_to_its_jobs(executor, expected, lab, monkeypatch):
     monkeypatch.setattr(drafting, "read_submission_options", lambda: SubmissionOptions(executor))
     plan = draft(lab, "auto", {})
-    assert (plan.config.device, plan._on_cluster) == expected
+    assert (plan.config.device, plan.on_cluster) == expected
 
 
 def test_a_default_storage_provider_is_rejected(lab):

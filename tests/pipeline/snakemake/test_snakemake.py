@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from features.pipeline._state.plan import load_plan
+from features.pipeline.state.plan import load_plan
 from tests.support.lab import Lab
 from tests.support.paths import PROJECT
 from tests.support.workflow import command_line, snakemake

@@ -7,7 +7,7 @@ import pytest
 
 from features.cli import main
 from features.cluster.resources import Resources
-from features.pipeline._state.report_outputs import read_screen
+from features.pipeline.state.report_outputs import read_screen
 from features.pipeline.workflow import Workflow
 from tests.support.lab import Lab, write_video
 from tests.support.workflow import command_line

@@ -7,11 +7,11 @@ import pytest
 
 import features
 from features.errors import NoSpace, WeightsUnavailable
-from features.pipeline._dry_run.reasons import find_reasons
-from features.pipeline._planning.planner import draft_plan
-from features.pipeline._snakemake.selection import RuleNames, select_scope
-from features.pipeline._state.scope import WHOLE_PLAN
+from features.pipeline.dry_run.reasons import find_reasons
 from features.pipeline.estimates import sizes
+from features.pipeline.planning.planner import draft_plan
+from features.pipeline.snakemake.selection import RuleNames, select_scope
+from features.pipeline.state.scope import WHOLE_PLAN
 from tests.support.lab import write_video
 from tests.support.paths import PROJECT
 from tests.support.workflow import snakemake

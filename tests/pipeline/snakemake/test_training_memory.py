@@ -8,8 +8,8 @@ import pytest
 from features.cluster.resources import Resources
 from features.models.base import Workload
 from features.models.stgnf.recipe import StgnfRecipe
-from features.pipeline._planning.planner import draft_plan
-from features.pipeline._snakemake.job_resources import JobResources
+from features.pipeline.planning.planner import draft_plan
+from features.pipeline.snakemake.job_resources import JobResources
 from features.store.library import Library
 from tests.support.lab import Lab, do_all
 from tests.support.large_dataset import large_chain

@@ -3,7 +3,7 @@
 from types import SimpleNamespace
 
 from features.cluster.resources import resources_of_job
-from features.pipeline._planning.planner import draft_plan
+from features.pipeline.planning.planner import draft_plan
 from features.pipeline.workflow import Workflow
 
 

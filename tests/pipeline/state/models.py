@@ -7,7 +7,7 @@ from features.config.stages import Stages
 from features.datasets.base import Annotation, Video
 from features.extract.feature import Machine
 from features.models.base import Model, ModelRecipe, Supervision
-from features.pipeline._state.run import Run
+from features.pipeline.state.run import Run
 from tests.pipeline.state.runs import run_of, videos_of
 
 

@@ -7,8 +7,8 @@ import numpy as np
 
 from features.config.schema import read_config
 from features.datasets.base import Video
-from features.pipeline._state.run import Run
-from features.pipeline._state.videos import RunVideos
+from features.pipeline.state.dataset.videos import RunVideos
+from features.pipeline.state.run import Run
 
 
 def videos_of(

@@ -8,7 +8,7 @@ from features.config.stages import ModelStage
 from features.datasets.base import Video
 from features.datasets.benchmarks.shanghaitech import camera_of
 from features.models.folds import FoldsRecipe
-from features.pipeline._state.run import Run
+from features.pipeline.state.run import Run
 from tests.pipeline.state.models import AnyModel, video, with_clips
 
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from features.pipeline._planning.run_loader import open_run
-from features.pipeline._state.result_caveats import dataset_notes
+from features.pipeline.planning.run_loader import open_run
+from features.pipeline.state.evaluation.caveats import dataset_notes
 from tests.support.lab import Lab, write_video
 
 FEATURES = {"flow": "dis", "boxes": "motion", "cubes": "lbrspr", "clips": {"preset": "mobilenet", "weights": "random"}}

@@ -13,7 +13,7 @@ from features.config.stages import ModelStage
 from features.evaluate.scores import Scores
 from features.models.cells import CellsModelRecipe
 from features.models.unusual.recipe import UnusualRecipe
-from features.pipeline._planning.run_loader import open_run
+from features.pipeline.planning.run_loader import open_run
 from tests.support.lab import Lab
 
 CONFIG: dict[str, Any] = {"features": {"boxes": "motion", "tracks": {"of": "boxes"}}, "models": []}
@@ -65,7 +65,7 @@ def test_a_model_that_uses_the_rate_has_new_keys(tmp_path: Path, monkeypatch: py
     # The table of rates has 0 for a variable one.
     for rate, is_marked in {0: True, 10: True, 10.01: True, -29.97: True, 12.5: False, 25: False}.items():
         steady = replace(run, videos=replace(run.videos, rates=np.array([rate], np.float64)))
-        assert bool(steady._widths_digest([0])) == bool(steady._scoring_rates_digest(stored, [0])) == is_marked
+        assert bool(steady.widths_digest([0])) == bool(steady._scoring_rates_digest(stored, [0])) == is_marked
 
 
 @pytest.mark.parametrize(

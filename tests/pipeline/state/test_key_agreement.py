@@ -12,9 +12,9 @@ from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.datasets.base import Video
 from features.datasets.precomputed.boxes import video_input_digests
-from features.pipeline._planning.run_loader import _keys
-from features.pipeline._state.sources import NO_FILE_DIGEST
-from features.pipeline._state.videos import RunVideos
+from features.pipeline.planning.run_loader import _keys
+from features.pipeline.state.dataset.sources import NO_FILE_DIGEST
+from features.pipeline.state.dataset.videos import RunVideos
 from features.store.digest import digest
 
 RATES = (25.0, 30 / 1.001, -30 / 1.001, -30.0, 0.0)  # negative with rounded timestamps; 0 if variable

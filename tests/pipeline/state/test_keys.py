@@ -18,10 +18,10 @@ import pytest
 from features.config.resolve import resolve
 from features.config.schema import Config, read_config
 from features.extract.clips.presets import PRESETS
-from features.pipeline._planning.run_loader import build_run, list_videos, open_dataset, open_run
-from features.pipeline._state.evaluation_key import evaluation_key
-from features.pipeline._state.sources import NO_FILE_DIGEST
-from features.pipeline._state.videos import RunVideos
+from features.pipeline.planning.run_loader import build_run, list_videos, open_dataset, open_run
+from features.pipeline.state.dataset.sources import NO_FILE_DIGEST
+from features.pipeline.state.dataset.videos import RunVideos
+from features.pipeline.state.evaluation.key import evaluation_key
 from features.store.store import Store
 from features.video.rate import DEFAULT_FPS
 from tests.support.lab import Lab

@@ -9,8 +9,8 @@ import pytest
 
 import features
 from features.errors import ConfigError, StoreError
-from features.pipeline._jobs.job import Job
-from features.pipeline._planning.run_loader import open_run
+from features.pipeline.jobs.job import Job
+from features.pipeline.planning.run_loader import open_run
 from features.pipeline.steps.report import write_report
 from tests.support.commands import commands
 from tests.support.lab import Lab, write_video
@@ -37,7 +37,7 @@ def test_a_second_config_leaves_the_names_of_the_first_alone(lab: Lab) -> None:
     assert threshold(features.open("store", config="low.yaml"), *video) == 25
     assert threshold(features.open("store", config="high.yaml"), *video) == 90
     assert threshold(features.open("store"), *video, recipe={"threshold": 25}) == 25
-    used = set().union(*(root.keys() for root in open_run(lab.config()).store.roots()))
+    used = set().union(*(root.keys() for root in open_run(lab.config()).store.manifests()))
     for plan in (first, second):
         assert {("boxes", key) for key in open_run(plan.config).keys["boxes"]} <= used, "it may be collected"
 
@@ -49,7 +49,7 @@ def test_artifacts_of_an_edited_config_stay_in_use_and_are_read_by_recipe(lab: L
     assert threshold(features.open("store"), *video) == 90
     assert threshold(features.open("store", config="config.yaml"), *video, recipe={"threshold": 25}) == 25
     assert len(features.open("store").variants(*video, "boxes")) == 2
-    used = set().union(*(root.keys() for root in open_run(lab.config()).store.roots()))
+    used = set().union(*(root.keys() for root in open_run(lab.config()).store.manifests()))
     assert {("boxes", key) for key in former} <= used
 
 

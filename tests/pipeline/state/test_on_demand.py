@@ -4,8 +4,8 @@ import pytest
 
 import features
 from features.errors import ConfigError, NoSpace, NotStored
-from features.pipeline._planning.inspection import inspect_run
 from features.pipeline.estimates import sizes
+from features.pipeline.planning.inspection import inspect_run
 from tests.support.lab import Lab, computed, lab, narrow_network, planned  # noqa: F401
 
 TEST_VIDEOS = ["test/fußgänger", "test/läufer"]
@@ -46,7 +46,7 @@ def test_a_misspelt_feature_is_named(lab: Lab) -> None:  # noqa: F811
 def test_the_temporary_file_of_training_counts_against_the_disk(lab: Lab, monkeypatch) -> None:  # noqa: F811
     run = inspect_run(lab.config())
     run.videos.frames[:] = 10_000
-    assert sizes._scratch_bytes(run, run.videos) == {"lbrspr": 20_000 * 12 * 35_840}
+    assert sizes.scratch_bytes(run, run.videos) == {"lbrspr": 20_000 * 12 * 35_840}
     monkeypatch.setattr(sizes, "free_bytes", lambda folder: 8 * 10**9)
     with pytest.raises(NoSpace, match="training lbrspr needs a temporary file of about 8,602 MB"):
         sizes.check_disk_space(run)

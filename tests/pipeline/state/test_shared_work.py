@@ -12,11 +12,11 @@ from filelock import SoftFileLease  # noqa: F401  (other users may not read the 
 
 from features.config.schema import read_config
 from features.extract.pretrained.downloads import _record_digest
-from features.pipeline._state.plan import Plan, new_plan_folder, write_plan
-from features.pipeline._state.receipts import Receipt, write_receipt
 from features.pipeline.estimates.measurements import measured_rates
+from features.pipeline.state.plan import Plan, new_plan_folder, write_plan
+from features.pipeline.state.receipts import Receipt, write_receipt
 from features.store.layout import CHECKSUM_FILE
-from features.utils.atomic import write_text
+from features.utils.files.atomic import write_text
 
 ANN, BOB, GROUP = 4001, 4002, 4000
 CONFIG = read_config({})

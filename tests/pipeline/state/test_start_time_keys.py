@@ -5,7 +5,7 @@ from typing import ClassVar
 from features.config.stages import ModelStage
 from features.datasets.base import Video
 from features.models.folds import FoldsRecipe
-from features.pipeline._state.run import Run
+from features.pipeline.state.run import Run
 from tests.pipeline.state.models import AnyModel, video, with_clips
 
 MORNING, NOON = "2026-12-24T08:53:00", "2026-12-24T12:00:00"

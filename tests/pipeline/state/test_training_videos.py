@@ -5,10 +5,10 @@ import pytest
 
 from features.errors import ConfigError
 from features.exchange.export.labels import export_labels
-from features.forensics._ground_truth import ground_truth_from_dataset
-from features.pipeline._planning.inspection import inspect_run
-from features.pipeline._planning.run_loader import open_dataset, open_run
-from features.pipeline._state.ground_truth import load_ground_truth
+from features.forensics.ground_truth import ground_truth_from_dataset
+from features.pipeline.planning.inspection import inspect_run
+from features.pipeline.planning.run_loader import open_dataset, open_run
+from features.pipeline.state.dataset.ground_truth import load_ground_truth
 from tests.support.lab import Lab, write_video
 from tests.support.ubnormal import ABNORMAL_TRAIN, TRAIN, archive  # noqa: F401
 

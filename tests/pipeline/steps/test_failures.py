@@ -7,11 +7,11 @@ import pytest
 
 from features.cli import main
 from features.errors import DatasetError, NoSpace, SourceError, Transient
-from features.pipeline._planning.planner import make_plan
-from features.pipeline._planning.run_loader import open_run
-from features.pipeline._state.plan import Plan
-from features.pipeline._state.receipts import read_receipts
-from features.pipeline.steps.extract_video import Extraction
+from features.pipeline.planning.planner import make_plan
+from features.pipeline.planning.run_loader import open_run
+from features.pipeline.state.plan import Plan
+from features.pipeline.state.receipts import read_receipts
+from features.pipeline.steps.extraction.video import Extraction
 from tests.support.lab import Lab, a_narrow_network, computed, planned, write_video
 from tests.video.numbered import cut_bytes
 

@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from features.pipeline._planning.run_loader import open_run
-from features.pipeline._state.plan import Plan
+from features.pipeline.planning.run_loader import open_run
+from features.pipeline.state.plan import Plan
 from features.store.artifact import Artifact
 from tests.support.lab import Lab, computed, planned
 

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from features.pipeline._jobs.progress import BatchProgress
+from features.pipeline.jobs.progress import BatchProgress
 from tests.support.lab import Lab
 from tests.support.pages import page_text
 

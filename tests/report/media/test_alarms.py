@@ -5,7 +5,7 @@ import numpy as np
 import pytest
 
 from features.cli import main
-from features.report._media.overlays import HIGHLIGHT_COLOUR
+from features.report.media.overlays import HIGHLIGHT_COLOUR
 from tests.report.scored import HEIGHT, WIDTH, make_scored
 
 

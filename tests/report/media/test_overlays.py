@@ -3,9 +3,9 @@
 import numpy as np
 import pytest
 
-from features.evaluate.events import DescribedEvent
+from features.evaluate.events.ranking import DescribedEvent
 from features.models.events import AnomalyEvent
-from features.report._media.overlays import (
+from features.report.media.overlays import (
     DEFAULT_COLOUR,
     HIGHLIGHT_COLOUR,
     MAX_GAP_FRAMES,

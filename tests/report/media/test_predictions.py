@@ -5,9 +5,9 @@ import pytest
 
 from features.datasets.people import make_people
 from features.evaluate.scores import SpeedMeasures
-from features.report._media.predictions import VideoInfo, VideoPredictions, merge_detections
 from features.report.frame_info import FrameDetection
-from features.store.table import Table
+from features.report.media.predictions import VideoInfo, VideoPredictions, merge_detections
+from features.store.arrays.table import Table
 
 FRAMES = 100
 BOX, OTHER = (10.0, 20.0, 30.0, 60.0), (50.0, 20.0, 70.0, 60.0)

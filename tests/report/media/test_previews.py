@@ -12,12 +12,12 @@ import numpy as np
 import pytest
 
 from features.errors import SourceError
-from features.pipeline.steps.previews import overview_frames
-from features.report._media import previews
-from features.report._media.footage import Footage
-from features.report._media.overlays import boxes_overlay
-from features.report._media.previews import PreviewSpec, make_previews, read_embedded_files, remove_unused_previews
-from features.utils.atomic import ABANDONED_SECONDS
+from features.pipeline.steps.reporting.previews import overview_frames
+from features.report.media import previews
+from features.report.media.footage import Footage
+from features.report.media.overlays import boxes_overlay
+from features.report.media.previews import PreviewSpec, make_previews, read_embedded_files, remove_unused_previews
+from features.utils.files.atomic import ABANDONED_SECONDS
 from features.video.reading import make_index
 from features.video.sampling import Sampling
 from tests.support.lab import write_video

@@ -5,10 +5,12 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from features.evaluate.events import DescribedEvent
+from features.evaluate.events.ranking import DescribedEvent
 from features.evaluate.scores import AlarmThreshold
 from features.models.events import AnomalyEvent
-from features.report._sections.cards import (
+from features.report.charts import assign_line_styles
+from features.report.data import PersonTimeline, ReportData, ReportVideo
+from features.report.sections.cards import (
     MAX_CARDS,
     MAX_PEOPLE_PER_CARD,
     MAX_TOP_EVENTS,
@@ -17,8 +19,6 @@ from features.report._sections.cards import (
     top_people,
     videos_with_cards,
 )
-from features.report.charts import assign_line_styles
-from features.report.data import PersonTimeline, ReportData, ReportVideo
 
 
 def video(name: str, *peaks: float, clock: bool = True) -> ReportVideo:

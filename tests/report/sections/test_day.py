@@ -4,9 +4,9 @@ import re
 
 import pytest
 
-from features.report._sections.day import day_charts, parse_camera_day
 from features.report.data import CameraDay, OffHoursActivity, ReportData
 from features.report.page import render_page
+from features.report.sections.day import day_charts, parse_camera_day
 
 USUAL = [0.0 if hour < 7 else None if hour == 12 else 0.5 for hour in range(24)]
 TODAY = {"2026-12-22": [None] * 3 + [0.1] + [None] * 20}

@@ -15,15 +15,16 @@ from features.config.schema import read_config
 from features.errors import SourceError
 from features.exchange.view.videos import scoring_models
 from features.extract.flow.dis import DisBackend
-from features.pipeline._jobs.job import Job
-from features.pipeline._planning.run_loader import open_run
-from features.pipeline.steps import feature_section, feature_tiles
+from features.pipeline.jobs.job import Job
+from features.pipeline.planning.run_loader import open_run
+from features.pipeline.steps import feature_tiles
 from features.pipeline.steps.feature_tiles import representative_frame
 from features.pipeline.steps.report import write_report
-from features.report._media import feature_images
-from features.report._media.footage import Footage
-from features.report._sections import feature_graph
+from features.pipeline.steps.reporting import feature_section
 from features.report.feature_data import FeatureNode
+from features.report.media import feature_images
+from features.report.media.footage import Footage
+from features.report.sections import feature_graph
 from features.store.library import Library
 from tests.support.lab import Lab, write_video
 from tests.support.pages import Page

@@ -6,16 +6,16 @@ import numpy as np
 import pytest
 
 from features.models.events import AnomalyEvent
-from features.report._sections.framecharts import (
+from features.report.charts import ChartLine, LineStyle
+from features.report.colours import HEAT_COLOURS, to_hex
+from features.report.data import ReportVideo
+from features.report.sections.framecharts import (
     FLOOR,
     MAX_LANE_SEGMENTS,
     plot_score_curves,
     plot_timelines,
     time_ticks,
 )
-from features.report.charts import ChartLine, LineStyle
-from features.report.colours import HEAT_COLOURS, to_hex
-from features.report.data import ReportVideo
 
 LABELS = np.array([0] * 20 + [1] * 20, np.int8)
 

@@ -3,10 +3,10 @@
 import numpy as np
 import pytest
 
-from features.evaluate.events import top_events
+from features.evaluate.events.ranking import top_events
 from features.exchange.view.videos import read_predictions
-from features.report._sections.cards import videos_with_cards
 from features.report.data import ReportVideo
+from features.report.sections.cards import videos_with_cards
 from tests.support.stored_scores import FPS, curve, stored_scores
 
 WHOLE, MOST, FLAT, FLICKER = curve(100, (0, 100, 7)), curve(100, (30, 100, 7)), curve(100), curve(100, (40, 50, 2))

@@ -3,9 +3,9 @@
 import numpy as np
 import pytest
 
-from features.models._history import read_histories
-from features.report._sections.training_curves import read_training_curves, training_context
-from features.report.templates import render_template
+from features.models.history import read_histories
+from features.report.rendering import render_template
+from features.report.sections.training_curves import read_training_curves, training_context
 from features.store.store import Store
 from tests.support.lab import finished, template  # noqa: F401
 
@@ -38,7 +38,7 @@ def test_text_separates_curves_and_a_missing_value_leaves_a_gap():
 
 
 def test_names_are_escaped_and_left_out_curves_are_counted(monkeypatch):
-    monkeypatch.setattr("features.report._sections.training_curves.MAX_CHARTS", 1)
+    monkeypatch.setattr("features.report.sections.training_curves.MAX_CHARTS", 1)
     page = render_template("training.html", **training_context(curves([{"<b>": 1, "other": 2}] * 2, "<i>")))
     assert "<b>" not in page and "<i>" not in page and "1 more series" in page
 

@@ -16,7 +16,7 @@ from copy import deepcopy
 from functools import cache, lru_cache
 from pathlib import Path
 
-from features.config import yaml_loader
+from features.config.files import yaml_loader
 from features.store import manifest
 from tests.store.census.project import (
     DETECTOR_STEPS,

@@ -17,23 +17,23 @@ from pathlib import Path
 
 import features
 from features.cli.shared.configs import parse_overrides
-from features.cli.shared.run_setup import _origin, prepare_config
+from features.cli.shared.running.run_setup import describe_origin, prepare_config
+from features.config.files.writer import write_config
 from features.config.schema import load_config
-from features.config.writer import write_config
 from features.errors import WeightsUnavailable
 from features.installation import workflow_folder
-from features.pipeline._planning.inspection import inspect_run
-from features.pipeline._planning.other_runs import with_manifest_name
-from features.pipeline._planning.planner import make_plan
-from features.pipeline._state.evaluation_key import _stored_evaluation
-from features.pipeline._state.ground_truth import video_metadata_json
-from features.pipeline._state.manifest import write_manifest
-from features.pipeline._state.scope import WHOLE_PLAN, Scope
 from features.pipeline.checks.required_weights import require_weights
-from features.pipeline.steps.feature_section import setup_code
-from features.store._lookup.manifest_cache import ManifestCache
-from features.store._retention.roles import role_of
-from features.store.naming import config_name
+from features.pipeline.planning.inspection import inspect_run
+from features.pipeline.planning.other_runs import with_manifest_name
+from features.pipeline.planning.planner import make_plan
+from features.pipeline.state.dataset.ground_truth import video_metadata_json
+from features.pipeline.state.evaluation.key import stored_evaluation
+from features.pipeline.state.manifest import write_manifest
+from features.pipeline.state.scope import WHOLE_PLAN, Scope
+from features.pipeline.steps.reporting.feature_section import setup_code
+from features.store.lookup.manifest_cache import ManifestCache
+from features.store.lookup.naming import config_name
+from features.store.retention.roles import role_of
 from tests.store.census.oracle import DETECTOR, DETECTOR_TRIAL, LIMIT, OWN
 from tests.support.edited_project import CODE, write_video
 from tests.support.lab import do_all
@@ -165,14 +165,14 @@ def run_without_jobs(step, results):
         _, args = parsed(run_line(step))
         file, values = prepare_config(args)
         if values is not None:
-            origin = _origin(args, parse_overrides(args.config))
+            origin = describe_origin(args, parse_overrides(args.config))
             file.parent.mkdir(parents=True, exist_ok=True)
             write_config(file, values, origin, "no" if step in DETECTOR_STEPS else "yes")
     if (key := (file.read_text(), is_target)) not in INSPECTED:  # it finds the same artifacts each time
         run = inspect_run(load_config(file), config_name([file], {}))
-        INSPECTED[key] = run, _stored_evaluation(run), video_metadata_json(run)
+        INSPECTED[key] = run, stored_evaluation(run), video_metadata_json(run)
     run, evaluation, facts = INSPECTED[key]
-    run = with_manifest_name(replace(run, _manifests=ManifestCache()))
+    run = with_manifest_name(replace(run, manifests=ManifestCache()))
     require_weights(run, BOXES if is_target else WHOLE_PLAN)
     write_manifest(run, evaluation, facts)
     return setup_code(run)

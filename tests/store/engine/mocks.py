@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 
 from features.recipe import Recipe
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.commit import Disk
 from features.store.manifest import Manifest
 from features.store.store import Store
@@ -137,7 +137,7 @@ def published(folder: Path, form: str = "zarr") -> Path:
     flow = {source: key_of(name) for name, source in sources.items()}
     for name in "ab":
         put(store, key_of(name))
-    store.write_root("mine", Manifest("mine", "", "/p", 0.0, {"ped2": sources}, {"ped2": {"flow": flow}}))
+    store.write_manifest("mine", Manifest("mine", "", "/p", 0.0, {"ped2": sources}, {"ped2": {"flow": flow}}))
     files = {path: hashlib.sha256(path.read_bytes()).hexdigest() for path in folder.rglob("*") if path.is_file()}
     lines = [f"{digest}  {path.relative_to(folder)}\n" for path, digest in files.items()]
     (folder / "SHA256SUMS").write_text("".join(lines), encoding="utf-8")

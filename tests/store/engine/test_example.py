@@ -16,7 +16,7 @@ def test_the_example_prints_what_the_features_hold(project: Path, tmp_path: Path
     store = Store(tmp_path, create=True)
     put(store, key_of(1))
     source = key_of("source")
-    store.write_root(
+    store.write_manifest(
         "mine",
         Manifest("mine", "u", "/p", 0.0, {"ped2": {"Test/Test001": source}}, {"ped2": {"flow": {source: key_of(1)}}}),
     )

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from features.errors import NoSpace, StoreError
-from features.store._inspection.verify import verify_artifact
+from features.store.inspection.verify import verify_artifact
 from features.store.store import Store
 from tests.store.engine.mocks import FORMATS, Crash, FailingDisk, holds, key_of, put, temporaries
 

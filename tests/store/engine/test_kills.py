@@ -15,7 +15,7 @@ import numpy as np
 import pytest
 
 from features.store import leases
-from features.store._inspection.verify import verify_artifact
+from features.store.inspection.verify import verify_artifact
 from features.store.store import Store
 from tests.store.engine.mocks import FORMATS, holds, key_of, put, temporaries
 

@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule, run_state_machine_as_test
 
 from features.errors import NotStored, StoreError
-from features.store._inspection.verify import verify_artifact
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
+from features.store.inspection.verify import verify_artifact
 from features.store.store import Store
 from tests.store.engine.mocks import FORMATS, Crash, FailingDisk, Smooth, holds, key_of, put, rows_of
 

@@ -13,7 +13,7 @@ import pytest
 from features.store.commit import inherit_permissions
 from features.store.manifest import Manifest
 from features.store.store import Store
-from features.video._scan_cache.scan_log import ScanLog
+from features.video.scan_cache.scan_log import ScanLog
 from tests.store.engine.mocks import holds, key_of, put
 
 ANN, BOB, GROUP = 4001, 4002, 4000
@@ -42,7 +42,7 @@ def use(path: Path, number: int) -> None:
         assert ours
         put(store, key_of(number))
     store.fail("boxes", key_of("failed"), f"said by {number}", name="a")
-    store.write_root("same", Manifest("same", str(number), "/p", 1.0, {}, {}, {}))
+    store.write_manifest("same", Manifest("same", str(number), "/p", 1.0, {}, {}, {}))
     ScanLog(path / "sources").append({"signature": "00" * 16, "digest": "11" * 32, "settled": True, "time": number})
 
 

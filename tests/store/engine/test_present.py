@@ -43,8 +43,8 @@ def test_few_keys_of_a_large_store_are_looked_up_one_by_one(store: Store, monkey
         for number in range(30):
             touch(store.path, f"{key[:2]}{number:062x}")
     listed: list[Path] = []
-    real_files = layout._files
-    monkeypatch.setattr(layout, "_files", lambda folder: (listed.append(folder), real_files(folder))[1])
+    real_files = layout.files
+    monkeypatch.setattr(layout, "files", lambda folder: (listed.append(folder), real_files(folder))[1])
     assert store.present("flow", keys[:3]).all()
     assert len(listed) == 1
     assert store.present("flow", keys).tolist() == [True] * 3 + [False] * 3

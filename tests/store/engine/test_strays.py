@@ -9,7 +9,7 @@ import pytest
 from features.pipeline.steps.prepare import sweep_store
 from features.store.leases import acquire_lease
 from features.store.store import Store
-from features.utils.atomic import temporary_name
+from features.utils.files.atomic import temporary_name
 
 
 def old(path: Path) -> Path:

@@ -7,7 +7,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import ArtifactWriter, open_writer
 from features.store.layout import SUFFIXES
 from tests.store.formats.format_samples import HEADER, KEY, Write
@@ -18,8 +18,8 @@ def form(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str
     """Each file format in turn, then Zarr with its directory searched as if the video were long."""
     if request.param != "searched":
         return str(request.param)
-    monkeypatch.setattr("features.store._chunks.search.SMALL_DIRECTORY", 0)
-    monkeypatch.setattr("features.store._chunks.search.BLOCK_BYTES", 128)
+    monkeypatch.setattr("features.store.chunks.search.SMALL_DIRECTORY", 0)
+    monkeypatch.setattr("features.store.chunks.search.BLOCK_BYTES", 128)
     return "zarr"
 
 

@@ -10,10 +10,10 @@ import numpy as np
 import pytest
 import torch
 
-from features.store.arrays import ArraySpec
+from features.store.arrays.lazy import LazyArray
+from features.store.arrays.specs import ArraySpec
+from features.store.arrays.unpacked import UnpackedArtifact
 from features.store.artifact import Artifact
-from features.store.lazy import LazyArray
-from features.store.unpacked import UnpackedArtifact
 from tests.store.formats.format_samples import Write
 
 pytestmark = pytest.mark.integration

@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from features.errors import StoreError
-from features.store.arrays import ArraySpec, ValueStatistics, chunk_shape, to_physical, to_stored
+from features.store.arrays.specs import ArraySpec, ValueStatistics, chunk_shape, to_physical, to_stored
 
 STEP = 1 / 64
 FLOW: dict[str, Any] = {"dtype": "int16", "scale_factor": STEP, "fill_value": -32768}

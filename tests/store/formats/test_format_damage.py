@@ -14,10 +14,10 @@ import h5py
 import numpy as np
 import pytest
 
-from features.store._formats.checksums import USER_BLOCK_SIZE, format_seal, format_user_block, hash_file_range
-from features.store._formats.zipped import ZipWriter
-from features.store._inspection.verify import DEPTHS, Depth, verify_artifact
-from features.store.arrays import DTYPES, ArraySpec
+from features.store.arrays.specs import DTYPES, ArraySpec
+from features.store.formats.checksums import USER_BLOCK_SIZE, format_seal, format_user_block, hash_file_range
+from features.store.formats.zipped import ZipWriter
+from features.store.inspection.verify import DEPTHS, Depth, verify_artifact
 from tests.store.formats.format_samples import KEY, Write, chunk_offset, flip_byte
 
 TRIALS = 100
@@ -68,7 +68,7 @@ def test_flipped_bit_is_located(sound: Path) -> None:
 @pytest.fixture
 def many_blocks(write: Write, monkeypatch: pytest.MonkeyPatch) -> Path:
     """80 rows of 4 kB, 8 per checksum block; row 10 is damaged."""
-    monkeypatch.setattr("features.store._formats.checksums._BLOCK_BYTES", 8 * 4096)
+    monkeypatch.setattr("features.store.formats.checksums._BLOCK_BYTES", 8 * 4096)
     rows = np.tile(np.arange(80, dtype=np.int32)[:, None], (1, 1024))
     path = write([(ArraySpec("a", "int32", (1024,), 1), rows)])
     flip_byte(path, chunk_offset(path, "a", 10))
@@ -100,8 +100,8 @@ def test_the_seal_of_hdf5_is_checked_at_every_depth(many_blocks: Path) -> None:
 def test_hdf5_may_hang_or_crash_on_a_damaged_file(
     many_blocks: Path, monkeypatch: pytest.MonkeyPatch, mishap: Callable[..., None], message: str
 ) -> None:
-    monkeypatch.setattr("features.store._inspection.verify._inspect", mishap)
-    monkeypatch.setattr("features.store._inspection.verify._SECONDS", 0.5)
+    monkeypatch.setattr("features.store.inspection.verify._inspect", mishap)
+    monkeypatch.setattr("features.store.inspection.verify._SECONDS", 0.5)
     findings = verify_artifact(many_blocks)
     assert [finding.where for finding in findings] == ["seal", "file"]
     assert message in findings[1].what

@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import open_writer
 from tests.store.formats.format_samples import KEY
 

@@ -15,7 +15,7 @@ import zarr
 from numcodecs import Blosc, Zstd
 from zarr.storage import ZipStore
 
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import read_artifact
 from tests.store.formats.format_samples import KEY, Write
 

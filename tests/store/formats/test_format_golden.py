@@ -7,8 +7,8 @@ from types import ModuleType
 import numpy as np
 import pytest
 
-from features.store._inspection.verify import verify_artifact
 from features.store.artifact import RESIZED_FORMAT_VERSION, read_artifact
+from features.store.inspection.verify import verify_artifact
 
 GOLDEN = Path(__file__).parents[2] / "golden" / "store"
 SAMPLES = sorted([*GOLDEN.glob("v*.zarr.zip"), *GOLDEN.glob("v*.h5")])

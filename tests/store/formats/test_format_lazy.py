@@ -10,10 +10,10 @@ from hypothesis import strategies as st
 from hypothesis.extra import numpy as hnp
 
 from features.errors import Damaged
-from features.store._formats.ranges import LocalRanges, merge_spans
-from features.store.arrays import ArraySpec
+from features.store.arrays.lazy import max_abs_difference
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import Artifact, read_artifact
-from features.store.lazy import max_abs_difference
+from features.store.formats.ranges import LocalRanges, merge_spans
 from tests.store.formats.format_samples import KEY, Write, chunk_offset, flip_byte
 
 SHAPE = (11, 5, 7)

@@ -10,12 +10,12 @@ import numpy as np
 import pytest
 
 from features.errors import StoreError
-from features.store._chunks import cache, selection
-from features.store._formats.hdf5 import Hdf5Reader
-from features.store._formats.zarr_zip import ZarrReader
-from features.store.arrays import ArraySpec
+from features.store.arrays.excerpt import ArtifactExcerpt
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import open_writer, read_artifact
-from features.store.excerpt import ArtifactExcerpt
+from features.store.chunks import cache, selection
+from features.store.formats.hdf5 import Hdf5Reader
+from features.store.formats.zarr_zip import ZarrReader
 from features.store.layout import SUFFIXES
 
 ROWS = np.random.default_rng(0).random((400, 50), np.float32)

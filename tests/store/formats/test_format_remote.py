@@ -13,9 +13,9 @@ import numpy as np
 import pytest
 
 from features.errors import Damaged
-from features.store._formats.ranges import RemoteRanges
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import read_artifact
+from features.store.formats.ranges import RemoteRanges
 from tests.store.formats.format_samples import Write
 
 fsspec = pytest.importorskip("fsspec")

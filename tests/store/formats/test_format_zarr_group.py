@@ -8,7 +8,7 @@ import pytest
 import zarr
 
 from features.errors import Damaged, StoreError
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.artifact import read_artifact
 from tests.store.formats.format_samples import KEY, Write, chunk_offset, flip_byte
 

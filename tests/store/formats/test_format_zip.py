@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from features.errors import Damaged
-from features.store._formats.ranges import LocalRanges
-from features.store._formats.zipped import ZipReader, ZipWriter
+from features.store.formats.ranges import LocalRanges
+from features.store.formats.zipped import ZipReader, ZipWriter
 from tests.support.marks import with_slow
 
 pytestmark = pytest.mark.integration
@@ -81,7 +81,7 @@ def test_a_file_is_closed_even_after_the_interpreter_has_cleared_its_modules(tmp
     file = LocalRanges(str(tmp_path / "file"))
     descriptor = file._handle
 
-    monkeypatch.setattr("features.store._formats.ranges.os", None)
+    monkeypatch.setattr("features.store.formats.ranges.os", None)
     del file
     with pytest.raises(OSError, match="Bad file descriptor"):
         os.fstat(descriptor)

@@ -8,8 +8,8 @@ import pytest
 
 import features
 from features.errors import Damaged, StoreError
-from features.store._formats.hdf5 import Hdf5Reader
-from features.store._formats.zarr_zip import ZarrReader
+from features.store.formats.hdf5 import Hdf5Reader
+from features.store.formats.zarr_zip import ZarrReader
 from tests.support.lab import write_video
 
 pytestmark = pytest.mark.integration

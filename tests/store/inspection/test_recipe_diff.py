@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from features.recipe import Recipe, Weights
-from features.store._inspection.recipe_diff import RecipeComparison, compare_with_nearest, diff_metadata
+from features.store.inspection.recipe_diff import RecipeComparison, compare_with_nearest, diff_metadata
 from features.store.store import Store
 from tests.store.engine.mocks import Smooth, key_of, put
 

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from features.store._inspection.usage import UNCLAIMED, disk_usage, overhead_bytes
+from features.store.inspection.usage import UNCLAIMED, disk_usage, overhead_bytes
 from features.store.manifest import Manifest
 from features.store.store import Store
 from tests.store.engine.mocks import key_of, put

@@ -30,7 +30,7 @@ def store(request: pytest.FixtureRequest, tmp_path: Path) -> Store:
     store = Store(tmp_path, request.param, create=True)
     for name in (1, 2, "model"):
         put(store, key_of(name), kind="model" if name == "model" else "flow")
-    store.write_root("mine", make_manifest("mine", 2.0, first=key_of(1), second=key_of(2)))
+    store.write_manifest("mine", make_manifest("mine", 2.0, first=key_of(1), second=key_of(2)))
     return store
 
 
@@ -66,21 +66,21 @@ def test_wrong_name_gets_a_suggestion(store: Store, words: tuple[str, str, str],
 
 
 def test_failed_artifact_gives_the_reason(store: Store) -> None:
-    store.write_root("mine", make_manifest("mine", 3.0, first=key_of("failed")))
+    store.write_manifest("mine", make_manifest("mine", 3.0, first=key_of("failed")))
     store.fail("flow", key_of("failed"), "no frame could be decoded", name="Test/Test001")
     with pytest.raises(NotStored, match="it failed: no frame could be decoded"):
         features.open(store.path).read("ped2", "Test/Test001", "flow")
 
 
 def test_planned_artifact_is_reported_as_not_computed(store: Store) -> None:
-    store.write_root("mine", make_manifest("mine", 3.0, first=key_of("later")))
+    store.write_manifest("mine", make_manifest("mine", 3.0, first=key_of("later")))
     with pytest.raises(NotStored, match="not been computed yet"):
         features.open(store.path).read("ped2", "Test/Test001", "flow")
 
 
 @pytest.mark.parametrize("key", [key_of(2), key_of("later")])
 def test_name_shared_by_two_projects_is_rejected_until_one_is_chosen(store: Store, key: str) -> None:
-    store.write_root("newer", make_manifest("newer", 9.0, first=key, second=key_of(2)))
+    store.write_manifest("newer", make_manifest("newer", 9.0, first=key, second=key_of(2)))
     with pytest.raises(StoreError, match=r"between the projects /home/newer, /home/mine; choose one with --project"):
         Library(store.path).read("ped2", "Test/Test001", "flow")
     assert Library(store.path).key("ped2", "Test/Test002", "flow") == key_of(2)

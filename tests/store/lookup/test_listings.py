@@ -9,9 +9,9 @@ import pytest
 import features
 from features.errors import NotStored, StoreError
 from features.exchange.search import searchable_videos
-from features.exchange.view._lookup import find_by_name, stored_labels
-from features.store._run_times import record_run_time
+from features.exchange.view.lookup import find_by_name, stored_labels
 from features.store.manifest import new_manifest
+from features.store.runs.times import record_run_time
 from features.store.store import Store
 from features.utils.run_lengths import encode_runs
 from tests.store.engine.mocks import key_of
@@ -35,7 +35,7 @@ def run(kind, videos, labels=LABELS, every=1, **changes):
     facts = json.dumps({video: [video.partition("/")[0], *row] for video in videos})
     manifest = new_manifest(Path.cwd(), {"v": sources}, {"v": keys}, {}, f"{kind}.yaml", "/data/v")
     manifest = replace(manifest, facts={"v": facts}, **{"asked": {"dataset": "folder"}, "data_digest": "v"} | changes)
-    store.write_root(manifest.name, manifest)
+    store.write_manifest(manifest.name, manifest)
     return features.open("store", project="all")
 
 

@@ -9,10 +9,10 @@ import pytest
 
 import features
 from features.errors import NotStored, StoreError
-from features.store import naming
 from features.store.library import Library
+from features.store.lookup import naming
+from features.store.lookup.naming import config_name, filter_by_config
 from features.store.manifest import Manifest, new_manifest
-from features.store.naming import config_name, filter_by_config
 from features.store.store import Store
 from tests.store.engine.mocks import Smooth, key_of, put
 
@@ -29,7 +29,7 @@ def make_manifest(
 
 def write(store: Store, *manifests: Manifest) -> None:
     for each in manifests:
-        store.write_root(each.name, each)
+        store.write_manifest(each.name, each)
 
 
 @pytest.fixture
@@ -170,7 +170,7 @@ def test_project_wide_manifest_is_used_until_a_config_names_the_dataset(project:
     library = features.open(store.path)
     assert (library.key(*VIDEO), library.key("yard", "test/1", "flow")) == (key_of(2), key_of(1))
     assert library.names("model") == ["lobby2/x", "yard/x"]
-    kept = set().union(*(each.keys() for each in store.roots()))
+    kept = set().union(*(each.keys() for each in store.manifests()))
     assert kept == {("flow", key_of(1)), ("flow", key_of(2)), ("model", key_of(3))}
 
 

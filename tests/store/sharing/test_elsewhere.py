@@ -42,7 +42,7 @@ def address(request: pytest.FixtureRequest, tmp_path: Path) -> str:
     store.fail("flow", key_of(2), "no frame could be decoded", name="b")
     source, other = key_of("source 1"), key_of("source 2")
     videos, flow = {"a": source, "b": other}, {source: key_of(1), other: key_of(2)}
-    store.write_root("mine", Manifest("mine", "u", "/p", 0.0, {"ped2": videos}, {"ped2": {"flow": flow}}))
+    store.write_manifest("mine", Manifest("mine", "u", "/p", 0.0, {"ped2": videos}, {"ped2": {"flow": flow}}))
     address = f"memory://{tmp_path.name}-{request.param}"
     system = fsspec.filesystem("memory")
     for path in store.path.rglob("*"):

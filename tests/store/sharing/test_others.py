@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from features.errors import NotStored, StoreError
-from features.store._inspection.recipe_diff import compare_with_nearest
+from features.store.inspection.recipe_diff import compare_with_nearest
 from features.store.library import Library
 from features.store.manifest import Manifest
 from features.store.store import Store
@@ -84,8 +84,8 @@ def test_failures_are_read_from_both_and_success_leaves_the_other_store_unchange
 
 def test_names_come_from_both_and_the_first_manifest_takes_precedence(store: Store, lab: Store) -> None:
     for where, key, video in ((lab, THEIRS, "old"), (store, MINE, "new")):
-        where.write_root("same", Manifest("same", "ann", "/p", 1.0, {"ped2": {video: key}}, {"ped2": {}}, {}))
-    lab.write_root("more", Manifest("more", "bob", "/q", 1.0, {"avenue": {"01": key_of(1)}}, {"avenue": {}}, {}))
+        where.write_manifest("same", Manifest("same", "ann", "/p", 1.0, {"ped2": {video: key}}, {"ped2": {}}, {}))
+    lab.write_manifest("more", Manifest("more", "bob", "/q", 1.0, {"avenue": {"01": key_of(1)}}, {"avenue": {}}, {}))
     library = Library(store)
     assert (library.datasets(), library.videos("ped2")) == (["avenue", "ped2"], ["new"])
 

@@ -15,9 +15,9 @@ import pytest
 import features
 from features.cli import main
 from features.errors import NoSpace, NotStored, StoreError, Unreachable
-from features.store import retry
-from features.store._formats import ranges
-from features.store.retry import retry_after
+from features.store.formats import ranges
+from features.store.sharing import retry
+from features.store.sharing.retry import retry_after
 from tests.store.engine.mocks import FORMATS, key_of, published, rows_of
 from tests.support.web_server import Web, serving
 

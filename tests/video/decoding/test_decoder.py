@@ -157,6 +157,6 @@ def test_worker_startup_failure_is_not_a_source_error() -> None:
 
 def test_decoder_process_imports_no_heavy_packages() -> None:
     heavy = ("torch", "pydantic", "zarr")
-    code = f"import sys, features.video._decoding.worker; print([name for name in {heavy} if name in sys.modules])"
+    code = f"import sys, features.video.decoding.worker; print([name for name in {heavy} if name in sys.modules])"
     result = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert result.stdout.strip() == "[]"

@@ -4,7 +4,7 @@ import av
 import numpy as np
 import pytest
 
-from features.video._decoding.field_coding import may_have_fields
+from features.video.decoding.field_coding import may_have_fields
 from tests.support.field_coded import golomb, nal_unit
 
 

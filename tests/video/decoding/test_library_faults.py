@@ -6,8 +6,8 @@ import av
 import pytest
 
 from features.errors import SourceError
-from features.utils._fixed_failures import is_fixed_failure
-from features.video._decoding.worker import _error_message
+from features.utils.fixed_failures import is_fixed_failure
+from features.video.decoding.worker import _error_message
 from features.video.scan import ScanCache
 from tests.support.lab import Lab, computed, write_video
 

@@ -9,7 +9,7 @@ import pytest
 
 import features
 from features.errors import SourceError
-from features.utils.atomic import write_text
+from features.utils.files.atomic import write_text
 from features.video.confirmation import confirm_index, make_provisional_index
 from features.video.decoder import Decoder, DecoderLimits
 from features.video.index import IndexMismatch, VideoIndex

@@ -6,8 +6,8 @@ from zlib import crc32
 import av
 import pytest
 
-from features.video._decoding.probe import probe_source
-from features.video._decoding.readers import read_pyav
+from features.video.decoding.probe import probe_source
+from features.video.decoding.readers import read_pyav
 from tests.support.paths import GOLDEN_DIR
 
 # Recorded with PyAV 18.1.

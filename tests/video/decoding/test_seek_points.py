@@ -7,9 +7,9 @@ import av
 import numpy as np
 import pytest
 
-from features.video._decoding.probe import probe_source
-from features.video._decoding.seek_points import pixel_checksum
-from features.video._decoding.seeking import LAST_VIDEO, SeekError, read_spans
+from features.video.decoding.probe import probe_source
+from features.video.decoding.seek_points import pixel_checksum
+from features.video.decoding.seeking import LAST_VIDEO, SeekError, read_spans
 from features.video.index import VideoIndex
 from features.video.reading import seek_plan
 

@@ -8,14 +8,14 @@ import av
 import numpy as np
 import pytest
 
-from features.video._raw_streams.readings import possible_digests, reading_with_digest
-from features.video._scan_cache import scan_log
 from features.video.confirmation import make_provisional_index
 from features.video.decoder import DecoderLimits
 from features.video.index import corrected_digest, describe_defects
+from features.video.raw_streams.readings import possible_digests, reading_with_digest
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling
 from features.video.scan import ScanCache
+from features.video.scan_cache import scan_log
 from features.video.source import source_digest
 from tests.video.numbered import numbered
 

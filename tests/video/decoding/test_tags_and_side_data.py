@@ -9,11 +9,11 @@ import pytest
 from PIL import Image, ImageOps
 
 from features.store.store import Store
-from features.utils._fixed_failures import is_fixed_failure
+from features.utils.fixed_failures import is_fixed_failure
+from features.video.live.stream import live_frames
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling
 from features.video.scan import ScanCache
-from features.video.stream import live_frames
 
 FRAME = np.kron(np.random.default_rng(0).integers(0, 255, (2, 3, 1)), np.ones((16, 16, 3))).astype(np.uint8)
 OLD_FAILURES = [
@@ -26,7 +26,7 @@ OLD_FAILURES = [
 
 @pytest.fixture(autouse=True)
 def _do_not_wait_for_files_to_grow(monkeypatch):
-    monkeypatch.setattr("features.video.stream.WAIT_SECONDS", 0.3)
+    monkeypatch.setattr("features.video.live.stream.WAIT_SECONDS", 0.3)
 
 
 def write_tagged(path):

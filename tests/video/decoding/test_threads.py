@@ -8,9 +8,9 @@ import numpy as np
 import pytest
 
 from features.errors import FeaturesError
-from features.video._decoding.decoding import DecodingPass, open_video
-from features.video._decoding.probe import probe_source
-from features.video._decoding.readers import read_pyav, resize_frame
+from features.video.decoding.decoding import DecodingPass, open_video
+from features.video.decoding.probe import probe_source
+from features.video.decoding.readers import read_pyav, resize_frame
 from tests.video.numbered import write_video
 
 pytestmark = pytest.mark.integration

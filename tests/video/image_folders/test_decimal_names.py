@@ -5,10 +5,10 @@ import random
 import pytest
 from PIL import Image
 
-from features.datasets.folder import Folder
-from features.video._decoding.probe import probe_source
-from features.video._image_folders import frame_names
-from features.video._image_folders.frame_names import find_video_prefixes, select_frames
+from features.datasets.folder.dataset import Folder
+from features.video.decoding.probe import probe_source
+from features.video.image_folders import frame_names
+from features.video.image_folders.frame_names import find_video_prefixes, select_frames
 from features.video.scan import ScanCache
 from tests.datasets import layouts
 

@@ -4,7 +4,7 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from features.video._image_folders.frame_names import find_video_prefixes, select_frames
+from features.video.image_folders.frame_names import find_video_prefixes, select_frames
 
 
 def named(begin: str, end: str, numbers: range = range(1, 11)) -> list[str]:

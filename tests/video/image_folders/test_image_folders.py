@@ -9,11 +9,11 @@ import pytest
 from PIL import Image
 
 from features.errors import SourceError
-from features.video._scan_cache.signature import signature_of
 from features.video.index import corrected_digest
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling
 from features.video.scan import ScanCache
+from features.video.scan_cache.signature import signature_of
 from features.video.source import list_images, source_digest
 from tests.support.image_folders import write_images
 from tests.video.numbered import numbered, numbers_of

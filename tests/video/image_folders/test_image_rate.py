@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 
 from features.errors import SourceError, Transient
-from features.video._image_folders.image_rate import RATE_FILE, inherit_rate, stated_rate
-from features.video._scan_cache.signature import signature_of
+from features.video.image_folders.image_rate import RATE_FILE, inherit_rate, stated_rate
 from features.video.reading import make_index, read_header
 from features.video.scan import ScanCache
+from features.video.scan_cache.signature import signature_of
 from features.video.source import source_digest
 from tests.datasets.layouts import images
 from tests.video.numbered import write_video

@@ -4,8 +4,8 @@ import cv2
 import numpy as np
 import pytest
 
-from features.video._decoding.readers import resize_frame
-from features.video._pixels.box_filter import FACTORS, STRIP_ROWS, box_downscale, box_factor
+from features.video.decoding.readers import resize_frame
+from features.video.pixels.box_filter import FACTORS, STRIP_ROWS, box_downscale, box_factor
 
 
 @pytest.fixture(autouse=True)

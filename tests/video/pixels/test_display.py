@@ -14,14 +14,14 @@ import pytest
 
 from features.datasets.discovery.file_types import is_video
 from features.errors import SourceError
-from features.video._image_folders.images import are_masks
-from features.video._scan_cache import scan_lines, scan_log
+from features.video.image_folders.images import are_masks
 from features.video.index import VideoIndex
+from features.video.live.stream import live_frames
 from features.video.reading import make_index, read_blocks, read_frames_at, read_header
 from features.video.sampling import Sampling
 from features.video.scan import ScanCache
+from features.video.scan_cache import scan_lines, scan_log
 from features.video.source import source_digest
-from features.video.stream import live_frames
 from tests.video.cameras import anamorphic, deep_images, encode, error, frames_of, oriented, scene, thermal
 
 LATER = 10_000_000_000
@@ -123,7 +123,7 @@ def test_sources_without_an_adjustment_keep_their_digest(tmp_path: Path) -> None
 def test_previews_watch_and_decord_show_the_same_frames(
     tmp_path: Path, kind: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("features.video.stream.WAIT_SECONDS", 0.3)
+    monkeypatch.setattr("features.video.live.stream.WAIT_SECONDS", 0.3)
     if kind == "thermal":
         path = encode(tmp_path / "clip.mkv", [thermal(), thermal(8000)], "gray16le", "gray16le", "ffv1")
     else:

@@ -9,9 +9,9 @@ import pytest
 
 from features.errors import ConfigError
 from features.extract.frames.recipe import FramesRecipe
+from features.video.live.stream import live_frames
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling
-from features.video.stream import live_frames
 from tests.support.seekable_videos import VIDEOS
 
 

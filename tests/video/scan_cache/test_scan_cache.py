@@ -15,12 +15,12 @@ import pytest
 from PIL import Image
 
 from features.errors import SourceError
-from features.video._scan_cache import scan_log
-from features.video._scan_cache import signature as video_signature
-from features.video._scan_cache.signature import signature_of
 from features.video.index import VideoIndex
 from features.video.reading import make_index
 from features.video.scan import ScanCache
+from features.video.scan_cache import scan_log
+from features.video.scan_cache import signature as video_signature
+from features.video.scan_cache.signature import signature_of
 from features.video.source import source_digest
 from tests.video.numbered import numbered, write_video
 

@@ -7,9 +7,9 @@ import pytest
 from PIL import Image
 
 from features.errors import SourceError
-from features.video._decoding.probe import index_images
-from features.video._scan_cache import legacy
+from features.video.decoding.probe import index_images
 from features.video.scan import ScanCache
+from features.video.scan_cache import legacy
 from features.video.source import source_digest
 
 
@@ -47,6 +47,6 @@ def test_an_ordinary_folder_keeps_its_index_and_is_checked_once(tmp_path, monkey
     cache = cache_unchecked_folder(folder, pages=1)
     assert cache.lookup([folder]).digests == [source_digest(folder)]
 
-    monkeypatch.setattr(legacy, "_has_several_pages", lambda path: pytest.fail(f"{path} was opened again"))
+    monkeypatch.setattr(legacy, "has_several_pages", lambda path: pytest.fail(f"{path} was opened again"))
     cache = cache.reopened()
     assert cache.lookup([folder]).frames.tolist() == [3] and cache.index(folder).frames == 3

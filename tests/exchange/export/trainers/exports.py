@@ -4,13 +4,13 @@ import shlex
 from dataclasses import replace
 from pathlib import Path
 
-from features.exchange.export._trainers.clips.shared.lists import ClipExport
-from features.exchange.export._trainers.clips.table import TRAINERS
-from features.exchange.export._trainers.instructions import format_instructions
-from features.exchange.export._trainers.script import plan_scripts
-from features.exchange.export._trainers.script_text import script_text
-from features.exchange.export._trainers.steps import ConfigOptions
-from tests.exchange.export.trainers.test_clip_layouts import VIDEOS, video
+from features.exchange.export.trainers.clips.shared.lists import ClipExport
+from features.exchange.export.trainers.clips.table import TRAINERS
+from features.exchange.export.trainers.instructions import format_instructions
+from features.exchange.export.trainers.script import plan_scripts
+from features.exchange.export.trainers.script_text import script_text
+from features.exchange.export.trainers.steps import ConfigOptions
+from tests.exchange.export.trainers.clips.test_clip_layouts import VIDEOS, video
 
 OUT = Path("/out")
 

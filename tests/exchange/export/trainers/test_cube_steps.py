@@ -11,15 +11,15 @@ import joblib
 import numpy as np
 import pytest
 
-from features.exchange.export._trainers.cubes.dataset import CubeDataset
-from features.exchange.export._trainers.cubes.lbrspr import LBRSPR
-from features.exchange.export._trainers.cubes.table import CUBE_TRAINERS
-from features.exchange.export._trainers.expected_files import ExpectedFolders
-from features.exchange.export._trainers.script import plan_script
-from features.exchange.export._trainers.script_text import script_text
-from features.exchange.export._trainers.steps import ConfigOptions
 from features.exchange.export.labels import LABEL_LAYOUTS, write_labels
-from features.store.video_metadata import VideoMetadata
+from features.exchange.export.trainers.cubes.dataset import CubeDataset
+from features.exchange.export.trainers.cubes.lbrspr import LBRSPR
+from features.exchange.export.trainers.cubes.table import CUBE_TRAINERS
+from features.exchange.export.trainers.expected_files import ExpectedFolders
+from features.exchange.export.trainers.script import plan_script
+from features.exchange.export.trainers.script_text import script_text
+from features.exchange.export.trainers.steps import ConfigOptions
+from features.store.lookup.video_metadata import VideoMetadata
 from features.utils.run_lengths import encode_runs
 from tests.exchange.export.trainers.exports import all_steps, replacements
 from tests.support.lab import write_video

@@ -10,12 +10,12 @@ import pytest
 from features.cli import main
 from features.datasets.formats import pose_format
 from features.datasets.people import make_people
-from features.exchange.export._trainers.poses.layout import PoseExport, PoseVideo
-from features.exchange.export._trainers.poses.stgnf import count_windows
-from features.exchange.export._trainers.poses.table import POSE_LAYOUTS
-from features.exchange.export._trainers.script import plan_script
-from features.exchange.export._trainers.script_text import script_text
-from features.exchange.export._trainers.steps import NO_OPTIONS
+from features.exchange.export.trainers.poses.layout import PoseExport, PoseVideo
+from features.exchange.export.trainers.poses.stgnf import count_windows
+from features.exchange.export.trainers.poses.table import POSE_LAYOUTS
+from features.exchange.export.trainers.script import plan_script
+from features.exchange.export.trainers.script_text import script_text
+from features.exchange.export.trainers.steps import NO_OPTIONS
 from tests.exchange.export.trainers.exports import all_steps, replacements
 from tests.support.lab import write_video
 from tests.support.mock_trainer import run_with_arrays

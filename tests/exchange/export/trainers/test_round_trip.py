@@ -11,9 +11,9 @@ from sklearn.metrics import roc_auc_score
 
 import features
 from features.cli import main
-from features.forensics._video_names import read_listed_videos
-from features.pipeline._commands import launcher
-from features.utils.quoting import csv_line
+from features.forensics.video_names import read_listed_videos
+from features.pipeline.commands import launcher
+from features.utils.text.quoting import csv_line
 from tests.support.in_process import in_this_process
 from tests.support.mock_trainer import run_with_arrays
 from tests.video.numbered import write_video

@@ -10,11 +10,11 @@ import numpy as np
 import pytest
 import yaml
 
-from features.exchange.export._trainers.clips.table import TRAINERS
-from features.exchange.export._trainers.score_order import write_score_order
-from features.exchange.export._trainers.script import plan_scripts
-from features.exchange.export._trainers.script_files import install_scripts, stage_scripts
-from features.exchange.export._trainers.steps import (
+from features.exchange.export.trainers.clips.table import TRAINERS
+from features.exchange.export.trainers.score_order import write_score_order
+from features.exchange.export.trainers.script import plan_scripts
+from features.exchange.export.trainers.script_files import install_scripts, stage_scripts
+from features.exchange.export.trainers.steps import (
     NO_OPTIONS,
     Copy,
     FixedSeed,

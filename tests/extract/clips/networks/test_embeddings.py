@@ -6,8 +6,8 @@ from torch import nn
 
 from features.errors import WeightsError
 from features.extract.clips import image_text
-from features.extract.clips._networks.inception import InceptionI3d
-from features.extract.clips._networks.resnet3d import ResNet3d
+from features.extract.clips.networks.inception import InceptionI3d
+from features.extract.clips.networks.resnet3d import ResNet3d
 from features.extract.feature import Machine
 from features.extract.runtime.torchvision_shim import import_torchvision
 from tests.extract.clips.networks.closed_form import clip, difference, parameters

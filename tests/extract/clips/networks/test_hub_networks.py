@@ -12,12 +12,12 @@ from PIL import Image
 
 from features.errors import ConfigError, SourceError
 from features.extract.adapters import huggingface
-from features.extract.clips._preprocessing.hub_view import PROCESSOR_DEFAULTS, image_view_fields
-from features.extract.clips._preprocessing.transforms import make_crops, resize_image
+from features.extract.clips.preprocessing.hub_view import PROCESSOR_DEFAULTS, image_view_fields
+from features.extract.clips.preprocessing.transforms import make_crops, resize_image
+from features.extract.clips.preprocessing.view import View
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.clips.table import concatenate_rows
 from features.extract.clips.transformers import TransformersClipsRecipe, crop_coverage
-from features.extract.clips.view import View
 from features.extract.feature import Machine
 from features.store.store import Store
 from tests.extract.clips.clips_conformance import check_conformance

@@ -10,7 +10,7 @@ import pytest
 import torch
 from torch import nn
 
-from features.extract.clips._networks.inception import (
+from features.extract.clips.networks.inception import (
     PORT_SETTINGS,
     I3dVariant,
     InceptionI3d,

@@ -10,8 +10,8 @@ from torch import Tensor
 
 from features.errors import ConfigError, PackageMissing, SourceError, WeightsError
 from features.extract.clips import image_text
-from features.extract.clips._networks.inception import InceptionI3d
-from features.extract.clips.network import NetworkBackend, NetworkRecipe
+from features.extract.clips.networks.base import NetworkBackend, NetworkRecipe
+from features.extract.clips.networks.inception import InceptionI3d
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
@@ -56,7 +56,7 @@ def test_random_weights_depend_on_the_seed(choice: dict[str, Any]) -> None:
 def test_each_stream_of_i3d_loads_its_own_file(tmp_path: Path, context: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     loaded = {}
     monkeypatch.setattr(
-        "features.extract.clips._networks.inception.load_embedder",
+        "features.extract.clips.networks.inception.load_embedder",
         lambda recipe, stream, weights, device: loaded.update({stream: weights.name}),
     )
     for name in ("a.pt", "b.pt"):

@@ -3,7 +3,7 @@
 import pytest
 import torch
 
-from features.extract.clips._networks.r2plus1d_network import R2Plus1d
+from features.extract.clips.networks.r2plus1d_network import R2Plus1d
 from features.extract.runtime.accelerate import optimize_for_inference
 from features.extract.runtime.networks import init_random
 from features.extract.runtime.torchvision_shim import import_torchvision

@@ -9,8 +9,8 @@ import pytest
 import torch
 
 from features.errors import WeightsError
-from features.extract.clips._networks.resnet3d import ResNet3d
-from features.extract.clips._networks.resnet3d_weights import read_parameters, to_torch_names
+from features.extract.clips.networks.resnet3d import ResNet3d
+from features.extract.clips.networks.resnet3d_weights import read_parameters, to_torch_names
 from features.extract.pretrained.weights import find_weights
 from features.extract.runtime.accelerate import optimize_for_inference
 from features.extract.runtime.networks import init_random, load_parameters

@@ -6,7 +6,7 @@ import torch
 
 from features.errors import ConfigError, WeightsError
 from features.extract.adapters import huggingface
-from features.extract.clips._preprocessing.hub_view import clip_view_fields
+from features.extract.clips.preprocessing.hub_view import clip_view_fields
 from features.extract.clips.transformers import _image_encoder
 from tests.extract.clips.networks.closed_form import difference
 from tests.extract.clips.networks.recipes import recipe

@@ -7,9 +7,9 @@ import numpy as np
 import pytest
 import torch
 
-from features.extract.clips._preprocessing.streams import quantise_flow
-from features.extract.clips._preprocessing.transforms import make_crops, pad_to_multiple, resize_image, target_size
-from features.extract.clips.view import CROP_COUNTS, FlowView, Resize
+from features.extract.clips.preprocessing.streams import quantise_flow
+from features.extract.clips.preprocessing.transforms import make_crops, pad_to_multiple, resize_image, target_size
+from features.extract.clips.preprocessing.view import CROP_COUNTS, FlowView, Resize
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling
 from tests.extract.conformance import texture

@@ -6,9 +6,9 @@ import cv2
 import numpy as np
 import pytest
 
-from features.extract.clips._preprocessing.transforms import resize_image
-from features.extract.clips.network import with_shape_advice
-from features.extract.clips.view import CropOrder, FlowView, ResizeFilter, View
+from features.extract.clips.networks.base import with_shape_advice
+from features.extract.clips.preprocessing.transforms import resize_image
+from features.extract.clips.preprocessing.view import CropOrder, FlowView, ResizeFilter, View
 from features.extract.runtime.networks import NumpyRunner
 from features.extract.runtime.packed import PackedBatch, accepts_packed
 from tests.extract.clips.packing import BASE, FLOW_VIEWS, assert_same_bits, batches, noise_video

@@ -8,14 +8,14 @@ import pytest
 import features
 from features.datasets.base import Video
 from features.errors import SourceError
-from features.extract.clips._preprocessing.batches import _shown_blocks
-from features.extract.clips._preprocessing.clip_indices import split_into_clips
-from features.extract.clips.view import View
+from features.extract.clips.preprocessing.batches import shown_blocks
+from features.extract.clips.preprocessing.clip_indices import split_into_clips
+from features.extract.clips.preprocessing.view import View
 from features.extract.cuts import Segment
 from features.extract.feature import VideoInput
 from features.extract.frames.recipe import FramesRecipe
-from features.pipeline.steps._frame_differences import DifferencedVideo
-from features.store._formats import jpeg_frames as _jpeg_frames
+from features.pipeline.steps.evaluation.frame_differences import DifferencedVideo
+from features.store.formats import jpeg_frames
 from features.video import confirmation, reading
 from features.video.sampling import Sampling
 from tests.support.lab import write_video
@@ -43,7 +43,7 @@ def converted(monkeypatch):
 
 
 def shown_frames(video):
-    numbers, frames, done = zip(*_shown_blocks(split_into_clips(SPARSE, video), video, 3), strict=True)
+    numbers, frames, done = zip(*shown_blocks(split_into_clips(SPARSE, video), video, 3), strict=True)
     assert done[-1] == video.frames
     return np.concatenate(numbers), np.concatenate(frames)
 
@@ -69,9 +69,9 @@ def test_only_shown_frames_are_converted(video, converted, reader, changes, clip
 @pytest.mark.parametrize("segment", [None, Segment(16, 48, (), 64)])
 def test_only_shown_jpeg_files_are_decoded(video, tmp_path, monkeypatch, segment):
     with features.compute(video.path, frames="jpeg", store=tmp_path / "store")["frames"] as stored:
-        video, decode, calls = replace(video, stored=stored, segment=segment), _jpeg_frames.decode_file, []
+        video, decode, calls = replace(video, stored=stored, segment=segment), jpeg_frames.decode_file, []
         expected = np.concatenate([*video.blocks(8)])
-        monkeypatch.setattr(_jpeg_frames, "decode_file", lambda *arguments: calls.append(1) or decode(*arguments))
+        monkeypatch.setattr(jpeg_frames, "decode_file", lambda *arguments: calls.append(1) or decode(*arguments))
         numbers, frames = shown_frames(video)
     assert len(calls) == len(numbers)
     np.testing.assert_array_equal(frames, expected[numbers])

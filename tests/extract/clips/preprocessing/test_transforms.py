@@ -5,14 +5,14 @@ from typing import get_args
 import numpy as np
 import pytest
 
-from features.extract.clips._preprocessing.transforms import (
+from features.extract.clips.preprocessing.transforms import (
     Crop,
     make_crops,
     pad_to_multiple,
     resize_image,
     target_size,
 )
-from features.extract.clips.view import Resize, ResizeFilter
+from features.extract.clips.preprocessing.view import Resize, ResizeFilter
 
 
 @pytest.mark.parametrize(

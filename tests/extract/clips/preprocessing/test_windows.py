@@ -9,9 +9,9 @@ from hypothesis import strategies as st
 
 from features.datasets.base import Video
 from features.errors import SourceError
-from features.extract.clips._preprocessing.clip_indices import split_into_clips
+from features.extract.clips.preprocessing.clip_indices import split_into_clips
+from features.extract.clips.preprocessing.view import View
 from features.extract.clips.presets import PRESETS
-from features.extract.clips.view import View
 from features.extract.cuts import Segment
 from features.extract.feature import VideoInput
 from features.video.index import VideoIndex

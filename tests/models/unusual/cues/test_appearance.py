@@ -7,11 +7,11 @@ import pytest
 
 from features.config.defaults import with_appearance
 from features.extract.patches.stored import unit_vectors
-from features.models.unusual._cues import appearance_cue
-from features.models.unusual._cues.appearance_cue import AppearanceCue
-from features.models.unusual._views.alignment import Alignment
 from features.models.unusual.blocks import Block, Samples
 from features.models.unusual.cue import CueContext, Statistics
+from features.models.unusual.cues import appearance_cue
+from features.models.unusual.cues.appearance_cue import AppearanceCue
+from features.models.unusual.views.alignment import Alignment
 
 SCENE = np.random.default_rng(0).normal(size=(12, 16, 64))
 BAG = np.random.default_rng(1).normal(size=64)

@@ -7,13 +7,13 @@ import numpy as np
 import pytest
 
 from features.datasets.people import People, make_people
-from features.models.unusual._cues.location_cue import LocationCue
-from features.models.unusual._cues.person_cue import PersonCue
-from features.models.unusual._cues.pose_cue import PoseCue
-from features.models.unusual._measurements.person_bank import PersonBankV2
-from features.models.unusual._measurements.track_linking import TrackLinker
 from features.models.unusual.blocks import Block
 from features.models.unusual.cue import CueContext, Statistics
+from features.models.unusual.cues.location_cue import LocationCue
+from features.models.unusual.cues.person_cue import PersonCue
+from features.models.unusual.cues.pose_cue import PoseCue
+from features.models.unusual.measurements.person_bank import PersonBankV2
+from features.models.unusual.measurements.track_linking import TrackLinker
 from tests.models.unusual.measurements.test_persons import measure, merge_tracks, track
 
 RATE = 10

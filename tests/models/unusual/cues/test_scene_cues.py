@@ -7,13 +7,13 @@ import numpy as np
 import pytest
 
 from features.models.events import find_events, median_smooth
-from features.models.unusual._cues.glimpse_cue import MAX_RATIO, GlimpseCue
-from features.models.unusual._cues.presence_cue import PresenceCue
-from features.models.unusual._cues.stationary_cue import StationaryCue
-from features.models.unusual._cues.surge_cue import SurgeCue
-from features.models.unusual._measurements.background import ABSORB_SECONDS
 from features.models.unusual.blocks import Block, Samples
 from features.models.unusual.cue import CueContext, Detections
+from features.models.unusual.cues.glimpse_cue import MAX_RATIO, GlimpseCue
+from features.models.unusual.cues.presence_cue import PresenceCue
+from features.models.unusual.cues.stationary_cue import StationaryCue
+from features.models.unusual.cues.surge_cue import SurgeCue
+from features.models.unusual.measurements.background import ABSORB_SECONDS
 from features.models.unusual.video_scores import _backdated
 
 FPS, GRID, SHAPE = 2, (32, 40), (72, 90)

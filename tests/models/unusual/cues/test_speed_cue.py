@@ -4,9 +4,9 @@ import numpy as np
 import pytest
 
 from features.models.base import Features
-from features.models.unusual._cues.speed_cue import CAMERA_MOVES_REMARK, NO_MOTION_REMARK, SpeedCue
 from features.models.unusual.blocks import Block
 from features.models.unusual.cue import CueContext
+from features.models.unusual.cues.speed_cue import CAMERA_MOVES_REMARK, NO_MOTION_REMARK, SpeedCue
 from features.models.unusual.smoothing import smooth_measurements
 
 ROWS, COLUMNS, FPS = 32, 48, 10

@@ -8,13 +8,13 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from features.evaluate.events import top_events
+from features.evaluate.events.ranking import top_events
 from features.evaluate.scores import Scores
 from features.models.base import Features
-from features.models.unusual._measurements.time_of_day import HOUR_REASON, HourlyActivity
+from features.models.unusual.measurements.time_of_day import HOUR_REASON, HourlyActivity
 from features.models.unusual.recipe import UnusualRecipe
 from features.recipe import Recipe
-from features.store.arrays import ArraySpec
+from features.store.arrays.specs import ArraySpec
 from features.store.store import Store
 from tests.models.training import assert_equal, score, train
 

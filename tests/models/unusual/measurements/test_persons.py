@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 
 from features.datasets.people import NO_TRACK_ID, People, make_people
-from features.models.unusual._measurements import person_bank
-from features.models.unusual._measurements.kinematics import Kinematics, measure_kinematics
-from features.models.unusual._measurements.person_bank import PersonBank, max_person_score
+from features.models.unusual.measurements import person_bank
+from features.models.unusual.measurements.kinematics import Kinematics, measure_kinematics
+from features.models.unusual.measurements.person_bank import PersonBank, max_person_score
 
 RATE = 25
 # A body of height 1 standing at (0, 0): x and y of the joints in COCO order.
@@ -225,7 +225,7 @@ def test_rows_match_the_input_poses() -> None:
 
 
 def test_long_videos_are_measured_in_batches(monkeypatch: pytest.MonkeyPatch) -> None:
-    from features.models.unusual._measurements import kinematics
+    from features.models.unusual.measurements import kinematics
 
     people = merge_tracks(*(track(number, seconds=2) for number in range(5)))
     whole = measure(people)

@@ -8,12 +8,12 @@ import cv2
 import numpy as np
 import pytest
 
-from features.models.unusual._views.alignment import Alignment
-from features.models.unusual._views.camera_signature import CameraSignature, match_camera
-from features.models.unusual._views.registration import grey_view
-from features.models.unusual._views.view_monitor import Stretch, ViewMonitor
-from features.models.unusual._views.view_tracker import View, recognise_camera
 from features.models.unusual.blocks import Block, Samples
+from features.models.unusual.views.alignment import Alignment
+from features.models.unusual.views.camera_signature import CameraSignature, match_camera
+from features.models.unusual.views.registration import grey_view
+from features.models.unusual.views.view_monitor import Stretch, ViewMonitor
+from features.models.unusual.views.view_tracker import View, recognise_camera
 
 SHAPE, FPS = (90, 160), 4  # every second frame has a thumbnail
 OWN = View(0, Alignment(SHAPE, SHAPE))

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from features.exchange.export._trainers.clips.rtfm import LISTS
-from features.exchange.export._trainers.clips.table import TRAINERS
-from features.exchange.export._trainers.layouts import TRAINER_BY_NAME
-from features.exchange.export._trainers.steps import SCORES_FILE, Copy, FixedSeed, Repository, Run, Scores
+from features.exchange.export.trainers.clips.rtfm import LISTS
+from features.exchange.export.trainers.clips.table import TRAINERS
+from features.exchange.export.trainers.layouts import TRAINER_BY_NAME
+from features.exchange.export.trainers.steps import SCORES_FILE, Copy, FixedSeed, Repository, Run, Scores
 from tests.support.lab import Lab
 from tests.support.mock_trainer import commit_all
 from tests.video.numbered import write_video

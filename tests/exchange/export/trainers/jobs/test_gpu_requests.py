@@ -9,10 +9,10 @@ from snakemake.settings.types import ResourceSettings
 from features.cluster.options import UNKNOWN_SUBMISSION, SubmissionOptions
 from features.cluster.resources import resources_of_own_environment, resources_of_run
 from features.extract.runtime.gpus import torch_has_cuda
-from features.pipeline._jobs.job import Job
-from features.pipeline._planning.planner import draft_plan
-from features.pipeline._snakemake.job_resources import JobResources
-from features.pipeline._state.plan import OWN_ENVIRONMENT
+from features.pipeline.jobs.job import Job
+from features.pipeline.planning.planner import draft_plan
+from features.pipeline.snakemake.job_resources import JobResources
+from features.pipeline.state.plan import OWN_ENVIRONMENT
 from tests.exchange.export.trainers.jobs.project import OWN
 from tests.support.mock_site import install_site
 from tests.support.workflow import snakemake

@@ -10,12 +10,12 @@ import yaml
 
 from features.cli import main
 from features.errors import ConfigError, NoSpace
-from features.exchange.export._trainers.layouts import TRAINER_BY_NAME
+from features.exchange.export.trainers.layouts import TRAINER_BY_NAME
 from features.extract.pretrained.weights import allow_missing_weights
-from features.pipeline._commands.weights_prompt import get_missing_weights
-from features.pipeline._planning.run_loader import open_run
 from features.pipeline.checks.trainers import trainer_problems
+from features.pipeline.commands.weights_prompt import get_missing_weights
 from features.pipeline.estimates import sizes
+from features.pipeline.planning.run_loader import open_run
 from tests.exchange.export.trainers.jobs.project import EVENTS, OWN, REPOSITORY
 
 pytestmark = pytest.mark.integration
@@ -105,8 +105,8 @@ def test_a_cluster_needs_room_for_the_exports_of_all_seeds(project, monkeypatch)
     project.run(models=[])
     models = [OWN | {"seeds": [0, 1, 2]}]
     plan, run = project.plan(models=models), open_run(project.config(models=models))
-    (one,) = sizes._concurrent_exports(run, run.videos).values()
+    (one,) = sizes.concurrent_exports(run, run.videos).values()
     monkeypatch.setattr(sizes, "free_bytes", lambda folder: 2 * one)
     sizes.check_disk_space(run, plan)
     with pytest.raises(NoSpace, match="my method 0, my method 1"):
-        sizes.check_disk_space(run, replace(plan, _on_cluster=True))
+        sizes.check_disk_space(run, replace(plan, on_cluster=True))

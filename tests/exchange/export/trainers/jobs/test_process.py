@@ -9,12 +9,12 @@ import psutil
 import pytest
 
 from features.errors import ConfigError, UserCodeError
-from features.exchange.export._trainers.jobs import process
+from features.exchange.export.trainers.jobs import process
 from features.extract.runtime.devices import assign_machine
 
 JOB = """
 import os, pathlib
-from features.exchange.export._trainers.jobs.process import run_guarded
+from features.exchange.export.trainers.jobs.process import run_guarded
 run_guarded("it", ["sh", "-c", "sleep 600 & echo $! > child; mv child pid; wait"], ".", os.environ, pathlib.Path("log"))
 """
 

@@ -7,16 +7,16 @@ import sys
 import pytest
 
 from features.errors import ConfigError
-from features.evaluate._caveats import saw_test_labels
-from features.exchange.export._trainers.jobs.packages import missing_packages
-from features.exchange.export._trainers.jobs.repository_recipe import RepositoryRecipe
-from features.exchange.export._trainers.layouts import TRAINER_BY_NAME
+from features.evaluate.caveats import saw_test_labels
+from features.exchange.export.trainers.jobs.packages import missing_packages
+from features.exchange.export.trainers.jobs.repository_recipe import RepositoryRecipe
+from features.exchange.export.trainers.layouts import TRAINER_BY_NAME
 from features.extract.pretrained.missing import can_download, missing_weights
 from features.extract.pretrained.weights import allow_missing_weights
 from features.installation import PACKAGE_DIR
 from features.recipe import Context
 
-STEPS_DIGEST = "ad065aedc03e4d2d"
+STEPS_DIGEST = "a9621c25bd329f69"
 
 
 def recipe(folder, trainer="RTFM", **options):
@@ -27,7 +27,7 @@ def recipe(folder, trainer="RTFM", **options):
 
 def test_a_change_of_the_steps_has_been_judged():
     folder = PACKAGE_DIR / "exchange/export"
-    files = sorted(path for path in folder.glob("_trainers/**/*.py") if path.parent.name != "jobs")
+    files = sorted(path for path in folder.glob("trainers/**/*.py") if path.parent.name != "jobs")
     files += [folder / f"{kind}.py" for kind in ("clips", "cubes", "labels", "poses")]
     found = hashlib.sha256(b"".join(path.read_bytes() for path in files)).hexdigest()[:16]
     assert found == STEPS_DIGEST, "raise `revision` of each trainer whose scores can change, then update this digest"

@@ -3,11 +3,11 @@
 import pytest
 
 from features.errors import ConfigError, UserCodeError
-from features.evaluate._caveats import saw_test_labels
-from features.exchange.export._trainers.jobs import outputs
-from features.exchange.export._trainers.jobs.script_code import copy_code, required_modules
-from features.exchange.export._trainers.jobs.script_recipe import ScriptRecipe
-from features.exchange.export._trainers.layouts import TRAINER_BY_LAYOUT
+from features.evaluate.caveats import saw_test_labels
+from features.exchange.export.trainers.jobs import outputs
+from features.exchange.export.trainers.jobs.script_code import copy_code, required_modules
+from features.exchange.export.trainers.jobs.script_recipe import ScriptRecipe
+from features.exchange.export.trainers.layouts import TRAINER_BY_LAYOUT
 from features.recipe import Context
 from features.store.store import Store
 from tests.support.mock_trainer import commit_all

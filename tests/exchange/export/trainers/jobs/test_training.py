@@ -11,9 +11,9 @@ import pytest
 import features
 from features.errors import DatasetError, UserCodeError
 from features.evaluate.scores import Scores
-from features.pipeline._notices.checkpoints import checkpoint_notices
-from features.pipeline._planning.run_loader import open_run
-from features.pipeline.steps.feature_section import model_node
+from features.pipeline.notices.checkpoints import checkpoint_notices
+from features.pipeline.planning.run_loader import open_run
+from features.pipeline.steps.reporting.feature_section import model_node
 from tests.exchange.export.trainers.jobs.project import EVENTS, OWN, REPOSITORY
 from tests.support.lab import do, do_all
 

@@ -1,0 +1,176 @@
+"""The exports of `features runs`: tables of models with their baselines, and figures."""
+
+import argparse
+import sys
+from collections.abc import Iterator, Sequence
+from itertools import chain, product
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from features.cli.shared import output
+from features.cli.shared.configs import parse_overrides
+from features.cli.shared.running.progress import show_progress
+from features.errors import NotStored
+from features.utils.files.paths import expand_path
+from features.utils.text.formatting import format_count, format_percent, printable
+
+if TYPE_CHECKING:
+    from features.pipeline.commands.launcher import RuleProgress
+    from features.report.results.figures.scores import ScoreFigures
+    from features.report.runs.rows import RunEntry
+    from features.store.library import Library
+
+FIGURE_FORMATS = "pdf", "svg"
+NO_RUNS = "no runs to export: no model has been evaluated yet, or none matches the filters; see `features runs`"
+
+
+def format_rows(args: argparse.Namespace, library: "Library", entries: Sequence["RunEntry"], metric: str) -> str:
+    """Format runs and their baselines as CSV, as LaTeX, or as a plain table by anomaly class."""
+    from features.report.results.latex import class_columns, format_latex
+    from features.report.results.rows import entry_rows, format_csv, override_note, shown_spread
+
+    if not entries:
+        raise NotStored(NO_RUNS)
+    rows = entry_rows(entries, library.store if args.latex else None)
+    classes = class_columns(rows)
+    if args.per_class and not classes:
+        raise NotStored("no run has results by class: they need frame labels, and test videos of two anomaly classes")
+    if args.csv:
+        return format_csv(rows)
+    if args.latex:
+        return format_latex(rows, metric, args.per_class)
+    names = ("dataset", "protocol", "model", "role")
+    cells = [
+        [
+            *(row[name] for name in names),
+            *(_percent(row[key], shown_spread(row, key)) for key in classes),
+            "; ".join(filter(None, [row["caveat"], override_note(row)])),
+        ]
+        for row in rows
+    ]
+    table = output.format_table((*names, *classes.values(), "caveat"), cells)
+    return f"{table}\n\nAUC on the videos of each class and all normal videos, in percent\n"
+
+
+def format_wide(library: "Library", entries: Sequence["RunEntry"], metric: str | None) -> str:
+    """Format runs as one LaTeX table across datasets. Without `metric`, each dataset shows the one that ranks it."""
+    from features.report.results import wide
+    from features.report.results.columns import find_metric
+    from features.report.results.metrics import headline_metric
+    from features.report.results.rows import entry_rows
+
+    if not entries:
+        raise NotStored(NO_RUNS)
+    metrics = {
+        entry.group: (find_metric(metric) if metric else headline_metric(entry.family.mean)) for entry in entries
+    }
+    return wide.format_wide(entry_rows(entries, library.store), metrics)
+
+
+def format_confusion(entries: Sequence["RunEntry"]) -> str:
+    """Format the confusion tables of the runs that predict classes."""
+    from features.report.results.confusion import confusion_tables
+    from features.report.results.leads import with_caveats
+
+    tables = [
+        printable(with_caveats(f"{entry.run.dataset}, {table.title}", entry.family.mean))
+        + "\n"
+        + output.format_table(
+            ("", *table.classes), [(name, *row) for name, row in zip(table.classes, table.counts, strict=True)]
+        )
+        for entry in entries
+        for table in confusion_tables(entry.family)
+    ]
+    if not tables:
+        raise NotStored("no run has predicted classes: they need a model such as lad, and test videos with classes")
+    return "\n\n".join(tables) + "\n"
+
+
+def _percent(value: float | None, spread: float | None) -> str:
+    return "-" if value is None else format_percent(value) + ("" if spread is None else f" ± {format_percent(spread)}")
+
+
+def write_figures(
+    folder: Path, library: "Library", entries: Sequence["RunEntry"], overrides: Sequence[str] = ()
+) -> None:
+    """Write the main figures of these runs, and then those of single videos. Several evaluations get a subfolder each.
+
+    `overrides` are the words of --config, whose `root` says where the videos are now.
+    """
+    moved = parse_overrides(overrides).get("root")
+    root = Path(expand_path(str(moved))).absolute() if moved else None
+    written: list[Path] = []
+    writers = []
+    for target, of_evaluation in _by_folder(folder, entries).items():
+        files, writer = _write_main_figures(target, library, of_evaluation, root)
+        configs = "; ".join(dict.fromkeys(entry.run.config_label for entry in of_evaluation))
+        print(printable(f"wrote {format_count(len(files), 'file')} to {target} ({configs})"), file=sys.stderr)
+        written += files
+        if writer:
+            writers.append(writer)
+    show_progress(_write_video_figures(writers, written))
+    for writer in writers:
+        _report_missing_frames(list(writer.problems.values()))
+    _report_outdated_figures(folder, written)
+
+
+def _by_folder(folder: Path, entries: Sequence["RunEntry"]) -> dict[Path, list["RunEntry"]]:
+    """Return the runs of each evaluation by the folder of its figures."""
+    from features.report.results.figures.files import file_stem
+    from features.report.runs.rows import KEY_DIGITS
+
+    evaluations: dict[str, list[RunEntry]] = {}
+    for entry in entries:
+        evaluations.setdefault(entry.run.evaluation, []).append(entry)
+    if len(evaluations) == 1:
+        return {folder: list(entries)}
+    return {folder / f"{file_stem(runs[0].run.dataset)}-{key[:KEY_DIGITS]}": runs for key, runs in evaluations.items()}
+
+
+def _write_main_figures(
+    folder: Path, library: "Library", entries: Sequence["RunEntry"], root: Path | None
+) -> tuple[list[Path], "ScoreFigures | None"]:
+    """Write the main figures of one evaluation. Return them, and the writer for single videos if it has any curve."""
+    from features.pipeline.commands.source_windows import find_footage
+    from features.report.results.figures import curves as figures
+    from features.report.results.figures.scores import ScoreFigures
+
+    run = entries[0].run
+    rows = [row for row in run.result.rows if row.protocol == entries[0].protocol]
+    curves = figures.family_curves([entry.family for entry in entries], rows)
+    if not curves:
+        return [], None
+    with library.store.open("evaluation", run.evaluation) as artifact:
+        written = figures.write_figures(folder, artifact, curves, FIGURE_FORMATS)
+        footage = find_footage(library, run.root, run.dataset, root)
+        writer = ScoreFigures(folder, artifact, curves[0].row, curves[0].name, FIGURE_FORMATS, footage)
+    return written + writer.write_example_frames(), writer
+
+
+def _write_video_figures(writers: Sequence["ScoreFigures"], written: list[Path]) -> Iterator[list["RuleProgress"]]:
+    """Write the figures of single videos, add them to `written`, and yield the progress."""
+    from features.pipeline.commands.launcher import RuleProgress
+
+    total = sum(len(writer.videos) for writer in writers)
+    for done, files in enumerate(chain.from_iterable(writer.write_videos() for writer in writers), start=1):
+        written += files
+        yield [RuleProgress("figures of single videos", done=done, total=total, detail=f"{done} of {total}")]
+
+
+def _report_outdated_figures(folder: Path, written: Sequence[Path]) -> None:
+    """Name the figures of earlier calls, which a paper would keep including."""
+    from features.exchange.export.output import describe_other_files
+    from features.report.results.figures.curves import STEM_PATTERNS
+    from features.report.runs.rows import KEY_DIGITS
+
+    subfolders = "", f"*-{'[0-9a-f]' * KEY_DIGITS}/"
+    patterns = [f"{sub}{stem}.{suffix}" for sub, stem, suffix in product(subfolders, STEM_PATTERNS, FIGURE_FORMATS)]
+    if others := describe_other_files(folder, patterns, written):
+        print(f"{others}; they may show outdated results, so delete them or use an empty folder", file=sys.stderr)
+
+
+def _report_missing_frames(problems: Sequence[str]) -> None:
+    if problems:
+        videos = format_count(len(problems), "video")
+        reason = printable(problems[0])
+        print(f"no qualitative figure for {videos}: {reason}; pass --config root=FOLDER", file=sys.stderr)

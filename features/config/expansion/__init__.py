@@ -1,0 +1,1 @@
+"""Entries that stand for several, or for a part."""

@@ -1,0 +1,119 @@
+"""The name of a generated config, and the comment that says what it was generated from."""
+
+import hashlib
+import json
+import re
+from collections.abc import Container
+from itertools import takewhile
+from pathlib import Path
+from typing import Literal
+
+from features.store.lookup.naming import config_name
+from features.store.runs.names import GENERATED_SUFFIX
+
+# The first line identifies generated files, so it must not change.
+GENERATED_MARK = (
+    "# Written by a command of `features`, and written anew by the next one. To change it, copy it, and name the copy:"
+)
+TRIAL_STEM = "config-trial"
+_GENERATED_NAME = re.compile(rf"(config|config-limit|{TRIAL_STEM})({GENERATED_SUFFIX})*\.yaml")
+# A comment, not a key, so that earlier versions can run the file. The name follows as a JSON string.
+ORIGIN_PREFIX = "# Generated from: "
+# Followed by yes or no. `run VIDEOS --config clips=i3d` is named after the default file, but does not read it.
+FILE_READ_PREFIX = "# That file was read: "
+CHECKSUM_PREFIX = "# Checksum: "
+
+
+def generated_file(work: Path, overrides: Container[str] = ()) -> Path:
+    """Return the file that a command generates for these overrides.
+
+    One with `limit` has its own, and thus its own manifest: the full run may have needed a generated file too.
+    """
+    return replaceable_file(work, "config-limit" if "limit" in overrides else "config")
+
+
+def replaceable_file(work: Path, stem: str) -> Path:
+    """Return `STEM.yaml`, or a longer name if that file is the user's. Once it exists, the longer name stays."""
+    file = work / f"{stem}.yaml"
+    longer = f"{stem}{GENERATED_SUFFIX}"
+    if _author(file) == "user" or _author(file.with_stem(longer)) == "command":
+        return replaceable_file(work, longer)
+    return file
+
+
+def _author(file: Path) -> Literal["user", "command", "nobody"]:
+    """Return who wrote a config. A copy of a generated one is the user's; its header still names the original.
+
+    If that is gone, the file has either moved with its folder, or it is a copy. It is then replaced only if unedited.
+    """
+    try:
+        text = file.read_text(encoding="utf-8", errors="replace")
+    except (FileNotFoundError, NotADirectoryError):
+        return "user" if file.is_symlink() else "nobody"
+    if not text.startswith(GENERATED_MARK):
+        return "user"
+
+    named = re.search(r"^#.* --configfile '?(.+?)'?$", text, re.MULTILINE)
+    original = Path(named[1]) if named else file
+    is_copy = not original.samefile(file) if original.exists() else _is_edited(text)
+    return "user" if is_copy else "command"
+
+
+def checksum_comment(text: str) -> str:
+    """Return the line by which `_is_edited` recognises the rest of a generated config."""
+    return f"{CHECKSUM_PREFIX}{hashlib.sha256(text.encode()).hexdigest()[:16]}\n"
+
+
+def _is_edited(text: str) -> bool:
+    """Return whether a generated config has changed since it was written. Releases before 0.11.0 left no checksum."""
+    stated = re.search(rf"^{CHECKSUM_PREFIX}.*\n", text, re.MULTILINE)
+    return stated is not None and stated[0] != checksum_comment(text.replace(stated[0], "", 1))
+
+
+def find_generated_file(named: str, work: Path) -> Path | None:
+    """Return the file of the config `named`, if it is a generated one in `work`. A copy is the user's own."""
+    file = work / Path(named).name
+    has_generated_name = _GENERATED_NAME.fullmatch(file.name) and named == config_name([file], {})
+    return file if has_generated_name and _author(file) != "user" else None
+
+
+def header_of_copy(file: Path) -> str:
+    """Return the opening comments of a user's copy of a generated config; "" for any other file."""
+    if not file.is_file() or _author(file) != "user":
+        return ""
+    lines = file.read_text(encoding="utf-8", errors="replace").splitlines(keepends=True)
+    header = "".join(takewhile(lambda line: line.startswith("#"), lines))
+    return header if header.startswith(GENERATED_MARK) else ""
+
+
+def origin_of(named: str, work: Path) -> str:
+    """Return the origin of the config `named`; "" if it is not a generated one in `work`."""
+    file = find_generated_file(named, work)
+    return read_origin(file) if file else ""
+
+
+def read_origin(file: Path) -> str:
+    try:
+        return str(json.loads(_read_comment(file, ORIGIN_PREFIX)))
+    except ValueError:
+        return ""
+
+
+def was_origin_read(file: Path) -> str:
+    """Return whether a generated config's values come from the file in its origin: "yes", "no", or "" if unknown."""
+    return _read_comment(file, FILE_READ_PREFIX)
+
+
+def origin_comments(origin: str, was_read: str) -> str:
+    """Return the lines that `read_origin` and `was_origin_read` read."""
+    if not origin:
+        return ""
+    return f"{ORIGIN_PREFIX}{json.dumps(origin)}\n" + (f"{FILE_READ_PREFIX}{was_read}\n" if was_read else "")
+
+
+def _read_comment(file: Path, prefix: str) -> str:
+    try:
+        lines = file.read_text(encoding="utf-8").splitlines()
+    except (OSError, ValueError):
+        return ""
+    return next((line.removeprefix(prefix) for line in lines if line.startswith(prefix)), "")

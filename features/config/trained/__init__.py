@@ -1,0 +1,1 @@
+"""The config key `learned`: finding an earlier run's models, and loading their recipes."""

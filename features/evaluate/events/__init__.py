@@ -1,0 +1,1 @@
+"""From scores to events and alarms, and their descriptions in words."""

@@ -1,0 +1,1 @@
+"""Metrics of frames, videos, segments, regions and alarms, and their confidence intervals."""

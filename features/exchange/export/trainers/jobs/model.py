@@ -1,0 +1,119 @@
+"""The job of `repository` and `script`: export, run a command, and check and store the scores that it leaves."""
+
+import os
+import tempfile
+from abc import abstractmethod
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TypeVar
+
+import numpy as np
+
+from features.errors import UserCodeError
+from features.exchange.export.trainers.jobs.outputs import restore_files, store_files
+from features.exchange.export.trainers.jobs.process import only_visible_gpu, run_guarded
+from features.exchange.export.trainers.jobs.recipe import PYTHON_NAMES, JobRecipe
+from features.exchange.export.trainers.repairs import ONE_LIGHTNING_PROCESS
+from features.extract.feature import Machine
+from features.forensics.audit_files import FILE_SUFFIXES
+from features.models.base import Features, ProgressCallback
+from features.models.imported import ScoreImportRecipe
+from features.models.user_model.checkpoints import Checkpoints
+from features.models.user_model.scores import FrameScores, UserScoresWriter
+from features.pipeline.state.run_model import RunModel
+from features.pipeline.steps.imported_scores import read_imported_scores
+from features.recipe import Context
+from features.store.artifact import Artifact, ArtifactWriter
+from features.user_code.running.output import job_log_file
+from features.utils.files.atomic import make_folder, remove_path, write_text
+from features.utils.text.quoting import quote_shell
+
+OUT = "out"
+_ORDER_FILE = "scores.list"
+_ROW_ADVICE = f"also write their names in that order to {{out}}/{_ORDER_FILE}, or save each video under its name"
+_VARIABLES = {"PYTHONUNBUFFERED": "1", "MPLBACKEND": "Agg", ONE_LIGHTNING_PROCESS.name: ONE_LIGHTNING_PROCESS.value}
+
+JobRecipeT = TypeVar("JobRecipeT", bound=JobRecipe)
+
+
+class JobModel(RunModel[JobRecipeT]):
+    """A model whose training is another program. That also tests, so the files in its model include the scores."""
+
+    def __init__(self, recipe: JobRecipeT, machine: Machine) -> None:
+        super().__init__(recipe, machine)
+        self._gpu = only_visible_gpu(machine)
+
+    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
+        """Store the files that the program leaves in `resume`. The export is beside it, and is always deleted."""
+        folder = resume.resolve()
+        checkpoints = Checkpoints(folder)
+        for earlier in (checkpoints.job_folder, folder / OUT / _ORDER_FILE, *_score_files(folder / OUT)):
+            remove_path(earlier)
+        make_folder(folder / OUT)
+        make_folder(checkpoints.export)
+        try:
+            classes = self._run_program(videos, folder, checkpoints.export)
+        finally:
+            remove_path(checkpoints.job_folder)
+        self._check_scores(folder / OUT, classes)
+        store_files(folder, out)
+        out.note(classes=[*classes])
+
+    def score(
+        self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
+    ) -> None:
+        """Read the stored scores as `import` does."""
+        with tempfile.TemporaryDirectory() as folder:
+            restore_files(model, Path(folder), f"{OUT}/scores")
+            scores = self._read_scores(Path(folder, OUT), self._classes(model))
+        writer = UserScoresWriter(out, self.stage.label)
+        for video in sorted(videos, key=lambda video: video.id):
+            writer.add(video, scores[self._name(video.id, video.source)])
+        writer.close()
+
+    @abstractmethod
+    def _run_program(self, videos: Sequence[Features], folder: Path, scratch: Path) -> Sequence[str]:
+        """Export under `scratch`, and let the program leave scores in `folder`. Return the classes that they have."""
+
+    def _classes(self, model: Artifact) -> Sequence[str]:
+        """Return the columns with scores per class."""
+        return list(model.meta["statistics"]["classes"])
+
+    def _name(self, video: str, source: str) -> str:
+        """Return the name by which the program knows a video, given its ID and digest."""
+        return video
+
+    def _execute(self, name: str, command: Sequence[str], folder: Path, scratch: Path) -> None:
+        """Run a command in `folder`, with the entry's Python and on the job's GPU. Its output goes to the job's log."""
+        programs = scratch / "bin"
+        make_folder(programs)
+        for python in (programs / each for each in PYTHON_NAMES):
+            write_text(python, f'#!/bin/sh\nexec {quote_shell(self.recipe._python)} "$@"\n')
+            python.chmod(0o755)
+        path = f"{programs}{os.pathsep}{self.recipe._search_path}"
+        environment = {**os.environ, **_VARIABLES, **self._gpu, "PATH": path}
+        run_guarded(name, command, folder, environment, job_log_file() or scratch / "log")
+
+    def _check_scores(self, outputs: Path, classes: Sequence[str]) -> None:
+        """Raise an error unless the scores can be stored and read. A stored model would never train again."""
+        if any(path.is_symlink() for path in _score_files(outputs)):
+            raise UserCodeError("its scores are a link, which cannot be stored; save them in {out} itself")
+        if not all(np.isfinite(each.frames).all() for each in self._read_scores(outputs, classes).values()):
+            raise UserCodeError("some of its scores are NaN or infinite; check whether its loss diverges")
+
+    def _read_scores(self, outputs: Path, classes: Sequence[str]) -> dict[str, FrameScores]:
+        files = _score_files(outputs)
+        if len(files) != 1:
+            found = " and ".join(file.name for file in files) or "no scores"
+            advice = "save one of scores.npz, scores.csv or a folder scores, with each test video under its name"
+            raise UserCodeError(f"the script has left {found} in {{out}}; {advice}")
+        order = outputs / _ORDER_FILE
+        entry = {"file": files[0], "list": order if order.exists() else None, "classes": classes}
+        recipe = ScoreImportRecipe.resolve(entry, Context("", (), {}))
+        rows = self.run.scored(self.stage).used
+        names = [self._name(self.run.videos[row].id, self.run.videos.digests[row]) for row in rows]
+        return read_imported_scores(self.run, recipe, rows, names, _ROW_ADVICE)
+
+
+def _score_files(outputs: Path) -> list[Path]:
+    return [path for suffix in ("", *FILE_SUFFIXES) if (path := outputs / f"scores{suffix}").exists()]

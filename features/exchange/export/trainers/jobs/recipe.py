@@ -1,0 +1,109 @@
+"""What the config entries of `repository` and `script` share."""
+
+import os
+import shutil
+import sys
+from abc import abstractmethod
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any, ClassVar
+
+import numpy as np
+from pydantic import Field
+
+from features.config.stages import ModelStage
+from features.errors import ConfigError
+from features.exchange.export.trainers.layouts import Trainer
+from features.extract.clips.recipe import ClipsRecipe
+from features.extract.cubes.recipe import CubesRecipe
+from features.extract.feature import FeatureRecipe
+from features.models.base import Workload, entry_parameters
+from features.pipeline.estimates.sizes import expected_frames, feature_bytes
+from features.pipeline.state.dataset.videos import RunVideos
+from features.pipeline.state.run import Run
+from features.pipeline.state.run_model import RunRecipe
+from features.video.sampling import Sampling
+
+# The commands that start the entry's interpreter in a job.
+PYTHON_NAMES = ("python", "python3")
+_CUBE_BYTES = 5 * 32 * 32 * (3 + 2 * 4)  # five patches of uint8 colours and float32 flow
+
+
+class JobRecipe(RunRecipe):
+    """A program that trains on an export of the features, and scores its test videos.
+
+    seed      its seed
+    crop      the one crop of the clip features to export in a trainer's layout, counted from 0
+    python    the interpreter of an environment with its packages; by default that of the job. It is not in the key
+    revision  set automatically: the version of the export, and of a trainer's edits
+    """
+
+    one_class: ClassVar[bool] = False
+    _has_scores_by_name: ClassVar[bool] = True
+    _gets_whole_dataset: ClassVar[bool] = True
+    _computes_in_subprocess: ClassVar[bool] = True
+    _unmeasured_minutes: ClassVar[int] = 1440  # few trainers resume
+
+    seed: int = Field(0, ge=0, lt=2**32)  # the range of NumPy's seeds
+    crop: int | None = Field(None, ge=0)
+    python: str = Field("", exclude=True)
+    revision: int
+
+    @property
+    def trains_on(self) -> tuple[str, ...]:
+        """The splits that it gets. One command trains and tests, so another test video needs another training."""
+        splits = self._trainer.repository.splits if self._trainer else ()
+        return splits or ("train", "test")
+
+    @property
+    @abstractmethod
+    def _trainer(self) -> Trainer | None:
+        """The trainer whose layout it reads, if any."""
+
+    @property
+    def _has_own_environment(self) -> bool:
+        return bool(self.python)
+
+    @property
+    def _python(self) -> str:
+        """The interpreter's absolute path. By its name alone, the job's own `python` would start itself."""
+        return str(Path(shutil.which(self.python) or self.python).absolute()) if self.python else sys.executable
+
+    @property
+    def _search_path(self) -> str:
+        """The program's PATH, which starts with the commands of its Python environment."""
+        return os.pathsep.join(filter(None, [self._python.rpartition(os.sep)[0], *os.get_exec_path()]))
+
+    def _input_problem(self, run: Run, stage: ModelStage) -> str:
+        from features.exchange.export.trainers.jobs.obstacles import foreseen_obstacle  # lazy: it imports the exports
+
+        return foreseen_obstacle(run, stage, self._trainer, self.crop) if self._trainer else ""
+
+    def _export_bytes(self, run: Run, stage: ModelStage, videos: RunVideos) -> int:
+        rows = np.array(run.training_rows(stage), np.int64)
+        recipes = (run.stages.feature(name) for name in stage.reads.values())
+        return sum(self._exported_bytes(each, videos, rows, run.stages.sampling) for each in recipes if len(rows))
+
+    def _exported_bytes(self, feature: FeatureRecipe, videos: RunVideos, rows: np.ndarray, sampling: Sampling) -> int:
+        """Estimate one feature's export. That of cubes is much larger than their compressed artifacts."""
+        if isinstance(feature, CubesRecipe):
+            return int(expected_frames(videos, sampling)[rows].sum() * feature.typical_cubes_per_frame * _CUBE_BYTES)
+        stored = feature_bytes(feature, videos, rows, sampling)
+        if isinstance(feature, ClipsRecipe) and self.crop is not None:
+            return stored // feature.source.estimated_shape(videos[rows[0]])[0]
+        return stored
+
+    def estimated_scoring_seconds(self, workload: Workload) -> float:
+        """Estimate the CPU seconds to read the scores that the training has stored."""
+        return 1e-5 * int(workload.frames.sum())
+
+
+def job_options(what: str, choice: Mapping[str, Any]) -> dict[str, Any]:
+    """Return an entry's options, with an absolute path in `python`."""
+    options = entry_parameters(choice)
+    if "revision" in options:
+        raise ConfigError(f"{what}: 'revision' is set automatically; remove it")
+    if os.sep in str(options.get("python", "")):
+        python = Path(options["python"]).expanduser()
+        options["python"] = str(python.parent.resolve() / python.name)  # its link would leave a virtual environment
+    return options

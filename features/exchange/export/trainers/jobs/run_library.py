@@ -1,0 +1,45 @@
+"""A `Library` of one model's inputs. The store's names may belong to a later run, and have only the first variants."""
+
+import json
+from collections.abc import Collection, Mapping
+from functools import cached_property
+from typing import Any
+
+from features.config.stages import ModelStage
+from features.errors import NotStored
+from features.pipeline.state.dataset.ground_truth import video_metadata_json
+from features.pipeline.state.run import Run
+from features.store.artifact import Artifact
+from features.store.library import Library
+from features.store.lookup.video_metadata import DatasetMetadata
+
+
+class RunLibrary(Library):
+    """Answers an export's questions with the keys that the model's key covers."""
+
+    def __init__(self, run: Run, stage: ModelStage) -> None:
+        super().__init__(run.store)
+        self._run, self._names = run, stage.reads
+        self._rows = {run.videos[row].id: row for row in run.trained_on(stage).used}
+
+    def source(self, dataset: str, video: str) -> str | None:
+        """Return a video's digest."""
+        return self._run.videos.digests[self._rows[video]] if video in self._rows else None
+
+    def kinds(self, dataset: str) -> list[str]:
+        """List the model's inputs."""
+        return list(self._names)
+
+    def read(self, dataset: str, video: str, kind: str, recipe: str | Mapping[str, Any] | None = None) -> Artifact:
+        """Open the model's variant of a feature."""
+        if video not in self._rows or kind not in self._names:
+            raise NotStored(f"this run has no {kind} of {video}")
+        return self._run.store.open(kind, self._run.keys[self._names[kind]][self._rows[video]])
+
+    def dataset(self, name: str, kinds: Collection[str] = ()) -> DatasetMetadata:
+        """Return the metadata of the run's videos."""
+        return self._metadata
+
+    @cached_property
+    def _metadata(self) -> DatasetMetadata:
+        return DatasetMetadata(self._run.called, json.loads(video_metadata_json(self._run)))

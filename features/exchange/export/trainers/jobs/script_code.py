@@ -1,0 +1,73 @@
+"""The folder of the user's script. A job gets exactly the files that the key covers."""
+
+import os
+import shutil
+import subprocess
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from features.errors import ConfigError, UserCodeError
+from features.store.digest import digest
+from features.user_code.modules import Import, Module, Program, imported_names
+from features.utils.files.atomic import make_folder
+from features.utils.files.hashing import cached_sha256
+
+_TRACKED = ("--cached", "--recurse-submodules")
+# Hidden folders have the scripts of Snakemake's jobs, and virtual environments.
+_NEW_MODULES = ("--others", "--exclude-standard", "--exclude=.*", "*.py")
+
+
+def list_code(folder: Path) -> list[str]:
+    """List the files that Git tracks and the new Python files, so that data and checkpoints stay out of the key."""
+    names: set[str] = set()
+    for words in (_TRACKED, _NEW_MODULES):
+        names.update(_git_files(folder, words))
+    return sorted(name for name in names if (folder / name).is_file())
+
+
+def _git_files(folder: Path, words: Sequence[str]) -> list[str]:
+    """Raises ConfigError if Git fails, unless the folder is merely outside any repository."""
+    if not shutil.which("git"):
+        raise ConfigError(f"the files of {folder} are those that Git tracks, but git is not installed; install it")
+    command = ["git", "-C", str(folder), "ls-files", "-z", *words]
+    listed = subprocess.run(command, capture_output=True, env={**os.environ, "LC_ALL": "C"}, check=False)
+    message = " ".join(os.fsdecode(listed.stderr).split())
+    if listed.returncode and "not a git repository" not in message:
+        raise ConfigError(f"cannot list the files of {folder}: {message}")
+    return os.fsdecode(listed.stdout).split("\0")
+
+
+def code_digest(folder: Path, files: Sequence[str]) -> str:
+    return digest("code of a script", ascii([(name, cached_sha256(folder / name)) for name in files]))
+
+
+def copy_code(folder: Path, planned: str, target: Path) -> None:
+    """Copy the files over those of an earlier attempt. Raise unless they have the `planned` digest."""
+    files = list_code(folder)
+    if code_digest(folder, files) == planned:
+        for name in files:
+            make_folder((target / name).parent)
+            (target / name).unlink(missing_ok=True)
+            shutil.copy(folder / name, target / name)
+        if code_digest(target, files) == planned:
+            return
+    raise UserCodeError(f"{folder} has changed since the plan was made; start the run again")
+
+
+def required_modules(script: Path) -> tuple[str, ...]:
+    """Return the libraries that a script and its own modules import unconditionally, until one changes `sys.path`."""
+    program = Program([script.parent])
+
+    def follow(module: Module) -> bool:
+        if b"sys.path" in module.source:
+            return False
+        imports = (node for node in module.tree.body if isinstance(node, Import))
+        for name in (name for node in imports for alias in node.names for name in imported_names(module, node, alias)):
+            if name not in program.modules and (own := program.read(name)) and not follow(own):
+                return False
+        return True
+
+    with suppress(ConfigError):  # the script's Python may know newer syntax
+        follow(program.read_script(script))
+    return tuple(sorted(program.foreign))

@@ -1,0 +1,145 @@
+"""The config entry of the model `script`."""
+
+import os
+import re
+import shlex
+import shutil
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any, ClassVar, Self
+
+from features.errors import ConfigError
+from features.evaluate import caveats
+from features.exchange.export.trainers.jobs.packages import missing_packages
+from features.exchange.export.trainers.jobs.recipe import PYTHON_NAMES, JobRecipe, job_options
+from features.exchange.export.trainers.jobs.script_code import code_digest, list_code, required_modules
+from features.exchange.export.trainers.layouts import TRAINER_BY_LAYOUT, Trainer
+from features.extract.parameters import validate_options
+from features.recipe import Context, Weights
+from features.utils.text.quoting import quote_shell
+from features.validation import require_known
+
+PLACEHOLDER = re.compile(r"\{(\w+)\}")
+_SHELL_WORD = re.compile(r"[;&|]+|<|\d?>.*")
+_ASSIGNMENT = re.compile(r"\w+=")
+# Incremented whenever a change of the export without a layout can change a script's scores.
+_EXPORT_REVISION = 1
+_EXAMPLE = '"python train.py --data {data} --seed {seed} --out {out}"'
+
+
+class ScriptRecipe(JobRecipe):
+    """Your own training script, run on an export of the features.
+
+    code      the folder of your code, in a Git repository
+    command   the command that trains and scores, with `{data}`, `{out}` and `{seed}`. No shell reads it
+    inputs    the features in `{data}`
+    layout    a trainer's layout for `{data}`, such as `rtfm`. It decides the features, and has the test labels
+    classes   the columns with scores per class, as for `import`
+    smoothed  whether the script has smoothed the scores, as for `import`
+    """
+
+    backend: ClassVar[str] = "script"
+    worker: ClassVar[str] = "features.exchange.export.trainers.jobs.script_model:ScriptModel"
+    _is_users_own: ClassVar[bool] = True
+
+    code: Weights
+    command: str
+    inputs: tuple[str, ...] = ("clips",)
+    layout: str = ""
+    classes: tuple[str, ...] = ()
+    smoothed: bool = False
+
+    @classmethod
+    def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:
+        """Build the recipe from an entry such as `{name: script, code: mine, command: ...}`. The code is hashed."""
+        what = f"model {choice.get('label') or cls.backend}"
+        options = job_options(what, choice)
+        words = _split_command(what, options)
+        options["code"] = _hash_code(what, options.get("code"), words)
+        options["revision"] = _EXPORT_REVISION
+        if layout := str(options.get("layout") or ""):
+            require_known(what, [layout], TRAINER_BY_LAYOUT, "layout")
+            options["revision"] = TRAINER_BY_LAYOUT[layout].repository.revision
+        if (unused := "inputs" if layout else "crop") in options:
+            raise ConfigError(f"{what}: {unused!r} has no effect {'with' if layout else 'without'} 'layout'; remove it")
+        return validate_options(cls, what, options)
+
+    @property
+    def _trainer(self) -> Trainer | None:
+        return TRAINER_BY_LAYOUT.get(self.layout)
+
+    @property
+    def reads(self) -> tuple[str, ...]:
+        """The features that its export reads."""
+        return self._trainer.reads if self._trainer else self.inputs
+
+    @property
+    def _gets_test_labels(self) -> bool:
+        return bool(self.layout)
+
+    @property
+    def _pretraining_caveats(self) -> tuple[str, ...]:
+        return (caveats.SCRIPT_GETS_TEST_LABELS,) if self.layout or "person_labels" in self.inputs else ()
+
+    @property
+    def _is_smoothed(self) -> bool:
+        return self.smoothed
+
+    @property
+    def _may_score_classes(self) -> bool:
+        return bool(self.classes)
+
+    def _for_training(self) -> Self:
+        fields = {name: getattr(self, name) for name in type(self).model_fields}
+        return type(self)(**{**fields, "classes": (), "smoothed": False})
+
+    def _software_problem(self) -> str:
+        program, *arguments = shlex.split(self.command)
+        folder = Path(str(self.code.path))
+        file = next((word for word in arguments if not word.startswith("-")), "")
+        modules = required_modules(folder / file) if program in PYTHON_NAMES and file.endswith(".py") else ()
+        problem = missing_packages(self._python, modules) or self._program_problem(program, folder)
+        return problem and f"{self.code.name} {problem}"
+
+    def _program_problem(self, program: str, folder: Path) -> str:
+        path = folder / program if os.sep in program else program
+        if program in PYTHON_NAMES or shutil.which(path, path=self._search_path):
+            return ""
+        if (folder / program).is_file():
+            return f"cannot start {program!r}; write its interpreter, such as python or bash, before it in 'command'"
+        return f"needs the program {program!r}; install it, or correct its 'command'"
+
+
+def _split_command(what: str, options: Mapping[str, Any]) -> list[str]:
+    if not isinstance(command := options.get("command"), str):
+        raise ConfigError(f"{what}: 'command' is {command!r}, expected text such as {_EXAMPLE}")
+    try:
+        words = shlex.split(command)
+    except ValueError as error:
+        raise ConfigError(f"{what}: 'command' cannot be split into words: {error}") from None
+    if word := next(filter(_SHELL_WORD.fullmatch, words), None):
+        raise ConfigError(f"{what}: no shell reads the {word!r} in 'command'; put that line into a script of the code")
+    if words and _ASSIGNMENT.match(words[0]):
+        raise ConfigError(f"{what}: no shell reads the {words[0]!r} in 'command'; write env before it")
+    used = PLACEHOLDER.findall(command)
+    require_known(what, used, ("data", "out", "seed"), "placeholder")
+    for name in ("data", "out", *(["seed"] if "seed" in options else [])):
+        if name not in used:
+            raise ConfigError(f"{what}: 'command' does not pass {{{name}}} to the script; write e.g. {_EXAMPLE}")
+    return words
+
+
+def _hash_code(what: str, name: object, words: Sequence[str]) -> Weights:
+    """Hash the folder, and check that a copy has the files that the command names."""
+    folder = Path(str(name)).expanduser().resolve()
+    if not name or not folder.is_dir():
+        raise ConfigError(f"{what}: 'code' is {name!r}, expected the folder of your script")
+    if not (files := list_code(folder)):
+        advice = f"run git init and git add in {quote_shell(str(folder))}, leaving out data and checkpoints"
+        raise ConfigError(f"{what}: 'code' takes the files that Git tracks, but git ls-files lists none; {advice}")
+    for path in (Path(word.rpartition("=")[2]) for word in words if not PLACEHOLDER.search(word)):
+        is_code = path.suffix in (".py", ".sh") or (not path.is_absolute() and os.path.isfile(folder / path))  # noqa: PTH113
+        if is_code and path.as_posix() not in files:
+            advice = "give its path from that folder, and git add it"
+            raise ConfigError(f"{what}: 'command' names {path}, which the job's copy of {folder} lacks; {advice}")
+    return Weights(name=folder.name, sha256=code_digest(folder, files), path=folder)

@@ -1,0 +1,50 @@
+"""Edits that several repositories need with today's libraries or in a job. They also work with older versions."""
+
+from features.exchange.export.trainers.steps import Environment, Replace
+
+# Unlike a mock, this keeps none of its arguments, which may be all scores of each test.
+NO_DASHBOARD = 'type("Off", (), {"__getattr__": lambda *_: lambda *_, **__: None})()'
+UNSAFE_LOADING = Environment(
+    "It loads only files that it has saved in this copy, but torch 2.6 rejects their NumPy arrays",
+    "TORCH_FORCE_NO_WEIGHTS_ONLY_LOAD",
+    "1",
+)
+
+ONE_LIGHTNING_PROCESS = Environment(
+    "With this job name, Lightning does not expect a process for each of the job's tasks", "SLURM_JOB_NAME", "bash"
+)
+
+
+def keep_given_gpu(file: str, option: str) -> Replace:
+    return Replace(
+        "It would take the machine's first GPU, even if that belongs to another job",
+        file,
+        {f"os.environ['CUDA_VISIBLE_DEVICES'] = {option}": f"os.environ.setdefault('CUDA_VISIBLE_DEVICES', {option})"},
+    )
+
+
+def no_pkg_resources(file: str) -> Replace:
+    texts = {"from pkg_resources import packaging": "import packaging.version"}
+    return Replace("Setuptools has dropped pkg_resources", file, texts)
+
+
+def numpy_int(*files: str) -> Replace:
+    return Replace("NumPy 1.24 has dropped np.int", files, {"np.int": "int"})
+
+
+def unused_import(module: str, *files: str) -> Replace:
+    return Replace(f"It imports {module}, which it never uses", files, {f"import {module}": "pass"})
+
+
+def no_visdom(file: str, call: str = "visdom.Visdom(env=env, **kwargs)") -> Replace:
+    reason = "It plots to a server with Visdom, which pip cannot build with today's setuptools"
+    return Replace(reason, file, {"import visdom": "pass", call: NO_DASHBOARD})
+
+
+def shuffle_on_cpu(file: str) -> Replace:
+    shuffle = "lambda self: iter(np.random.permutation(len(self)).tolist())"
+    return Replace(
+        "From torch 1.9 on, its loaders cannot shuffle, because its tensors are on the GPU by default",
+        file,
+        {"if __name__ ==": f"torch.utils.data.RandomSampler.__iter__ = {shuffle}\nif __name__ =="},
+    )

@@ -1,0 +1,91 @@
+"""The precisions that the CPU supports, and overrides of torch's process-wide precision settings.
+
+torch has two sets of TF32 settings: `fp32_precision` for each operation, and older flags whose getters raise if the two
+disagree. A caller may have used either, and a network may read either, so both are set.
+"""
+
+import logging
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import cache
+from typing import Annotated, Any, Literal, TypeVar
+
+from pydantic import Field
+
+from features.utils.process.system import CPU_INFO
+
+ValueT = TypeVar("ValueT")
+CUDNN_FLAGS = {"enabled": True, "benchmark": False, "deterministic": True}
+# The option of a network without autocast. Its default is in no key.
+Float32Precision = Annotated[Literal["float32", "tf32"], Field(exclude_if=lambda precision: precision == "float32")]
+# The settings are process-wide, so one thread at a time runs a network.
+INFERENCE_LOCK = threading.RLock()
+
+
+def cpu_has_bfloat16() -> bool:
+    """Return whether this CPU is known to multiply bfloat16 in hardware. It does not import torch, so plans can ask."""
+    try:
+        return not {"amx_bf16", "avx512_bf16"}.isdisjoint(CPU_INFO.read_text().split())
+    except OSError:
+        return False
+
+
+@cache
+def warn_of_emulated_bfloat16(device_type: str) -> None:
+    """Warn, once per process, if bfloat16 is about to run on a CPU without hardware support."""
+    if device_type == "cpu" and not cpu_has_bfloat16():
+        logging.getLogger(__name__).warning(
+            "precision: bfloat16 can be many times slower on this CPU, which has neither AMX nor AVX-512 BF16; "
+            "set precision: float32"
+        )
+
+
+@contextmanager
+def ieee_float32(allow_tf32: bool = False) -> Iterator[None]:
+    """Compute float32 operations in full precision and with deterministic cuDNN kernels. Not thread-safe.
+
+    `allow_tf32` exempts a GPU. The CPU keeps its full precision.
+    """
+    import torch
+
+    backends: Any = torch.backends
+    cudnn, mkldnn = backends.cudnn, backends.mkldnn
+    on_gpu, on_cpu = [backends.cuda.matmul, cudnn.conv, cudnn.rnn], [mkldnn.matmul, mkldnn.conv, mkldnn.rnn]
+    operations = [*on_gpu, *on_cpu]
+    precisions = [operation.fp32_precision for operation in operations]
+    flags = {name: getattr(cudnn, name) for name in CUDNN_FLAGS}
+    matmul = _read_older_flag(torch.get_float32_matmul_precision, "highest")
+    for operation in operations:
+        operation.fp32_precision = "ieee"
+    flags["allow_tf32"] = _read_older_flag(lambda: cudnn.allow_tf32, True)  # only True disagrees with "ieee"
+    try:
+        _apply(cudnn, CUDNN_FLAGS | {"allow_tf32": allow_tf32}, "high" if allow_tf32 else "highest")
+        for operation in on_gpu:  # the older setters overwrite these
+            operation.fp32_precision = "tf32" if allow_tf32 else "ieee"
+        for operation in on_cpu:
+            operation.fp32_precision = "ieee"
+        yield
+    finally:
+        _apply(cudnn, flags, matmul)
+        for operation, precision in zip(operations, precisions, strict=True):
+            operation.fp32_precision = "none"  # an inherited value must follow later changes of its parent
+            if operation.fp32_precision != precision:
+                operation.fp32_precision = precision
+
+
+def _apply(cudnn: Any, flags: dict[str, bool], matmul: str) -> None:
+    """Set cuDNN's flags and the overall precision of matrix products."""
+    import torch
+
+    for name, value in flags.items():
+        setattr(cudnn, name, value)
+    torch.set_float32_matmul_precision(matmul)
+
+
+def _read_older_flag(getter: Callable[[], ValueT], if_mixed: ValueT) -> ValueT:
+    """Return a flag's value, or `if_mixed` if torch rejects the getter because `fp32_precision` disagrees."""
+    try:
+        return getter()
+    except RuntimeError:
+        return if_mixed

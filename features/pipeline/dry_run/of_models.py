@@ -1,0 +1,148 @@
+"""Why a model is trained, or scores videos."""
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from features.config.stages import ModelStage
+from features.datasets.splits import VALIDATION
+from features.models.imported import ScoreImportRecipe
+from features.pipeline.dry_run.comparison import (
+    MISSING,
+    Comparison,
+    Reason,
+    Step,
+    describe_settings,
+    describe_video_changes,
+)
+from features.pipeline.dry_run.earlier_runs import EarlierRun
+from features.pipeline.dry_run.videos import VideoChange
+from features.pipeline.state.run import Run
+from features.pipeline.state.training.checkpoints import is_interrupted
+from features.pipeline.state.training.validation_videos import wants_validation
+from features.store.inspection.provenance import metadata_if_stored
+
+RESULT_KINDS = {"train": "model", "score": "scores"}
+NEW_VALIDATION = "fit now gets validation videos, and the stored model got none"
+
+
+def model_reason(comparison: Comparison, stage: ModelStage, step: Step) -> Reason:
+    """Explain a model whose first step to run is `step`."""
+    baseline = comparison.baselines.of_model(stage)
+    if baseline is None:
+        return comparison.without_baseline(stage.label, step)
+    earlier = baseline.earlier
+    inputs = comparison.changed_inputs(baseline, stage.reads, of_model=True)
+    reads = [name for name in inputs if comparison.missing[name]]
+    reads += [label for label in stage.members.values() if label in comparison.unscored]
+    causes = [*describe_settings(baseline, baseline.differences), *comparison.describe_stored_inputs(earlier, inputs)]
+    if step == "train":
+        causes += _training_causes(comparison, stage, earlier)
+    else:
+        causes += _scoring_causes(comparison, stage, earlier)
+    if not causes and not reads and _is_missing(comparison.run, stage, step, earlier):
+        cause = _missing_result(comparison.run, stage, step)
+        return Reason(stage.label, step, [cause], repeated=False)  # an interrupted training resumes
+    if not causes and not reads:
+        causes += _remaining_causes(comparison, stage, step, earlier)
+    is_import = step == "train" and isinstance(stage.recipe, ScoreImportRecipe)  # which is not "training again"
+    return Reason(stage.label, step, causes, reads, earlier.is_own and not is_import)
+
+
+def _training_causes(comparison: Comparison, stage: ModelStage, earlier: EarlierRun) -> Iterator[str]:
+    run = comparison.run
+    gets_validation = bool(run.rows_for_validation(stage))
+    if gets_validation and run.store.has("model", run.model_key_with(stage, [])):
+        yield NEW_VALIDATION
+        return
+    splits = {*run.trained_splits(stage), *([VALIDATION] if wants_validation(stage) else [])}
+    changes = [
+        *_model_videos(comparison, stage, earlier, splits),
+        *_training_labels(comparison, stage, earlier, splits),
+    ]
+    yield from describe_video_changes(earlier, changes)
+
+
+def _training_labels(
+    comparison: Comparison, stage: ModelStage, earlier: EarlierRun, splits: set[str]
+) -> Iterator[VideoChange]:
+    """Yield the edits of the labels that a model gets, or that choose its training videos."""
+    videos = comparison.run.videos
+    sees_frames = stage.recipe.taught in ("frames", "pixels") or stage.recipe._gets_test_labels
+    rows = set(earlier.videos.recategorised)
+    if (sees_frames or VALIDATION in splits) and earlier.has_same_frames:
+        rows.update(row for row in earlier.videos.relabelled if sees_frames or videos[row].split == VALIDATION)
+    yield from (("relabelled", videos[row].id) for row in sorted(rows) if videos[row].split in splits)
+
+
+def _scoring_causes(comparison: Comparison, stage: ModelStage, earlier: EarlierRun) -> Iterator[str]:
+    if stage.learned and stage.learned != earlier.model_key("model", stage.label):
+        yield "the trained model of 'learned' changed"
+    if not stage.members:
+        yield from describe_video_changes(earlier, _model_videos(comparison, stage, earlier, {*stage.recipe.scores_on}))
+
+
+def _model_videos(
+    comparison: Comparison, stage: ModelStage, earlier: EarlierRun, splits: set[str]
+) -> Iterator[VideoChange]:
+    """Yield the changes to the videos of these splits."""
+    videos = comparison.run.videos
+    rows = sorted(comparison.retried_rows(stage.reads.values()))
+    retried = dict.fromkeys(videos[row].id for row in rows if videos[row].split in splits)
+    yield from (("retried", video) for video in retried)
+    yield from (change for change in earlier.videos.in_splits(splits) if change[1] not in retried)
+
+
+def _is_missing(run: Run, stage: ModelStage, step: Step, earlier: EarlierRun) -> bool:
+    """Return whether the earlier run asked for the same model or scores, which the store lacks."""
+    kind = RESULT_KINDS[step]
+    key = run.model_key(stage) if step == "train" else run.scores_key(stage)
+    return key == earlier.model_key(kind, stage.label) and not run.store.has(kind, key)
+
+
+def _missing_result(run: Run, stage: ModelStage, step: Step) -> str:
+    if step != "train":
+        return f"the scores were {MISSING}"
+    return "its last training never finished" if is_interrupted(run, stage) else f"the model was {MISSING}"
+
+
+def _remaining_causes(comparison: Comparison, stage: ModelStage, step: Step, earlier: EarlierRun) -> Iterator[str]:
+    """Explain the new key of a model whose settings and videos are unchanged."""
+    if not comparison.settled:
+        yield "waits for videos or files that are not indexed yet, and may have nothing to do"
+        return
+    kind = RESULT_KINDS[step]
+    stored = metadata_if_stored(comparison.run.store, kind, earlier.model_key(kind, stage.label))
+    yield from _other_inputs(comparison, stage, step, stored)
+
+
+def _other_inputs(comparison: Comparison, stage: ModelStage, step: Step, stored: Mapping[str, Any]) -> Iterator[str]:
+    """Name what differs from the metadata of the earlier model or scores."""
+    if not stored:
+        yield "its inputs changed, and the earlier result is not stored"
+        return
+    current = _current_inputs(comparison.run, stage, step)
+    changed = [role for role, keys in current.items() if sorted(keys) != sorted(stored["inputs"].get(role, ()))]
+    words = {"began": "start times", "annotations": "labels", "validation": "validation videos"}
+    revision = stored["recipe"]["parameters"].get("revision", 0)
+    if changed == ["order"] and "order" not in stored["inputs"]:
+        yield "its key now includes the order of its videos"
+    elif changed == ["rates"]:
+        yield "an earlier release misjudged the frame rate of its videos"
+    elif changed:
+        yield f"the {', '.join(words.get(role, role) for role in changed)} of its videos changed"
+    elif step == "score" and revision != stage.scores.revision:
+        yield f"the recipe version of its scoring changed from {revision} to {stage.scores.revision}"
+    else:
+        yield "its model or members changed" if step == "score" else "its inputs changed"
+
+
+def _current_inputs(run: Run, stage: ModelStage, step: Step) -> dict[str, list[str]]:
+    """Return role -> the keys and digests that a model or its scores have from their videos."""
+    rows = (run.trained_on(stage) if step == "train" else run.scored(stage)).used
+    inputs = {kind: [run.keys[name][row] for row in rows] for kind, name in stage.reads.items()}
+    inputs |= run.metadata_inputs(stage, rows, "model" if step == "train" else "scores")
+    if step == "train":
+        inputs["annotations"] = run.annotations_digest(stage, rows)
+        inputs["validation"] = run.validation_digest(stage)
+        inputs["order"] = run.order_digest(stage, rows)
+    return inputs

@@ -1,0 +1,60 @@
+"""Snakemake's settings that conflict with a store that decides what is computed."""
+
+import sys
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from features.utils.files.optional_modes import rejects_chmod
+
+# Snakemake's methods that act on output files -> what acts on the store.
+STORE_COMMANDS = {
+    "summary": "`features ls` lists them, and `features plan` what is missing",
+    "delete_output": "`features gc DATASET --delete` deletes them",
+    "list_untracked": "it lists them and your videos as unused, so delete nothing by this list; use `features gc`",
+}
+
+
+def drop_metadata_without_chmod(run: Any) -> None:
+    """Turn off Snakemake's job metadata where it cannot set their permissions, which would stop the run.
+
+    Elsewhere they are kept, for `snakemake --report`. Only the store decides what is computed.
+    """
+    if rejects_chmod(run.persistence.path):
+        run.execution_settings.keep_metadata = False
+
+
+def forces_stored_results(settings: Any, report: str, dry: bool) -> bool:
+    """Return whether Snakemake's DAG settings force anything but the report."""
+    forced = {*settings.forcerun, *(settings.targets or {"all"} if settings.forcetargets else ())}
+    return bool((settings.forceall and not dry) or forced - {"report", report})
+
+
+def complete_rule_graph(run: Any) -> None:
+    """Make `--rulegraph` and `--filegraph` imply `--forceall`. They draw rules with jobs; stored results have none."""
+
+    def print_all_rules(print_graph: Callable[[], None]) -> None:
+        run.dag_settings.forceall = True
+        print_graph()
+
+    for name in ("printrulegraph", "printfilegraph"):
+        if method := getattr(run, name, None):
+            setattr(run, name, partial(print_all_rules, method))
+
+
+def point_to_store(run: Any) -> None:
+    """End `--summary`, `--delete-all-output` and `--list-untracked` with the equivalent command for the store."""
+
+    def call_and_advise(method: Callable[..., None], advice: str, *arguments: Any, **options: Any) -> None:
+        method(*arguments, **options)
+        print(f"features: Snakemake does not see the features and models in the store; {advice}", file=sys.stderr)
+
+    for name, advice in STORE_COMMANDS.items():
+        if method := getattr(run, name, None):
+            setattr(run, name, partial(call_and_advise, method, advice))
+
+
+def is_dry_run(run: Any) -> bool:
+    """Return whether Snakemake got `-n`. Unlike `run.dryrun`, this is known while the Snakefile is read."""
+    settings = getattr(run, "output_settings", None)
+    return bool(settings and settings.dryrun)

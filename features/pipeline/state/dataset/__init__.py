@@ -1,0 +1,1 @@
+"""A run's dataset: its videos, their digests and precomputed files, and their labels."""

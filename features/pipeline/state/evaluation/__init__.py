@@ -1,0 +1,1 @@
+"""What a run's evaluation covers, and its key."""

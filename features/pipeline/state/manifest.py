@@ -1,0 +1,206 @@
+"""A config's manifest in the store: the names of its videos and the keys of its artifacts."""
+
+import hashlib
+from dataclasses import replace
+from itertools import compress
+from pathlib import Path
+
+import numpy as np
+
+from features.config.data_digest import data_digest, has_read_data_of
+from features.config.files.origin import find_generated_file, was_origin_read
+from features.config.stages import Stages
+from features.config.trained.footage import describe_clock
+from features.errors import ConfigError, StoreError
+from features.pipeline.state.dataset.samples import has_returned, set_apart_from_sample
+from features.pipeline.state.run import Run
+from features.store.digest import digest
+from features.store.manifest import Manifest, manifest_name, new_manifest, project_id, project_of
+from features.store.retention.kept import keep_if_superseded
+from features.store.retention.roles import Role, role_of
+from features.store.runs.moves import run_id
+from features.store.runs.names import name_of, parse_name
+from features.store.runs.times import latest_first, with_run_time
+from features.store.store import Store
+from features.utils.files.local_paths import relative_if_inside
+
+
+def write_manifest(run: Run, evaluation: str, facts: str | None = None) -> None:
+    """Write the manifest of a run's config, leaving those of other configs untouched.
+
+    `facts` is the video metadata from `ground_truth.video_metadata_json`; None keeps it as stored.
+    """
+    manifest = build_manifest(run, evaluation)
+    previous = stored_manifest(run)
+    if facts is not None:
+        manifest = replace(manifest, facts={run.called: facts or "{}"})
+    elif previous:
+        manifest = replace(manifest, facts=previous.facts, facts_digest=previous.facts_digest)
+    else:
+        manifest = replace(manifest, facts={run.called: "{}"}, facts_digest="")
+    replace_manifest(run.store, previous and set_apart_from_sample(previous, run), manifest)
+
+
+def replace_manifest(store: Store, former: Manifest | None, manifest: Manifest) -> None:
+    """Replace a config's manifest.
+
+    If the config changed since the last run, the previous manifest is kept under another name, so that its artifacts
+    stay protected and can still be opened by recipe.
+    """
+    if former:
+        keep_if_superseded(store, former, manifest)
+    store.write_manifest(manifest.name, manifest)
+
+
+def build_manifest(run: Run, evaluation: str) -> Manifest:
+    """Build the manifest of a run's config with its current recipes."""
+    manifest = new_manifest(
+        Path.cwd(),
+        datasets={run.called: _source_digests(run)},
+        features={run.called: _feature_keys(run)},
+        named=_named_keys(run, evaluation),
+        config=run.named,
+        place=run.config.own_folder,
+        recipes=recipes_digest(run.stages),
+        frozen=run.stages.frozen(),
+    )
+    has_recordings = any(video.recording for video in run.videos.listed)
+    imported = vars(run.dataset._config_facts.clip_import) if has_recordings else None
+    generated = find_generated_file(parse_name(run.named).config, run.config.work)
+    has_other_origin = run.origin and parse_name(run.origin).config != parse_name(run.named).config
+    folder = run.config.find_root()
+    return replace(
+        manifest,
+        asked=run.config.asked,
+        facts_digest=run.metadata_digest,
+        origin=run.origin,
+        origin_read=was_origin_read(generated) if generated and has_other_origin else "",
+        # Every key counts: one that changes no result can at worst keep a manifest longer.
+        config_digest=hashlib.sha256(ascii(run.config).encode()).hexdigest(),
+        data_digest=data_digest(run.config, imported),
+        folder=relative_if_inside(Path.cwd(), folder) if folder else "",
+        replaces=run.replaces,
+        clock=_clock(run),
+        partial=bool(run.left_out.total),  # so that no release takes its list for the dataset's
+    )
+
+
+def _clock(run: Run) -> str:
+    """Return `Manifest.clock`. One video tells, since a model of `motion` takes no mix of both kinds."""
+    indexed = np.flatnonzero(run.videos.usable & (run.videos.frames > 0))
+    learns_speeds = any("motion" in stage.reads and not stage.learned for stage in run.stages.models)
+    return describe_clock(run.index(int(indexed[0]))) if learns_speeds and indexed.size else ""
+
+
+def recipes_digest(stages: Stages) -> str:
+    """Compute the digest of all recipes that a config requests."""
+    recipes = [*stages.features.values(), *(stage.recipe for stage in stages.models)]
+    return digest("recipes", [recipe.digest for recipe in recipes])
+
+
+def stored_manifest(run: Run) -> Manifest | None:
+    """Read the stored manifest of a run's config; None if it is missing or unreadable."""
+    try:
+        return run.store.read_manifest(manifest_name(run.named, run.called))
+    except (FileNotFoundError, StoreError):
+        return None
+
+
+def runs_of_same_file(run: Run, store: Store) -> list[Manifest]:
+    """Read the project's manifests that have a run's config file, with any overrides. The latest is first."""
+    project = project_id(Path.cwd())
+    names = [name for name in store.manifest_names() if project_of(name) == project]
+    wanted = parse_name(run.origin or run.named).file
+
+    def with_role(*roles: Role) -> list[Manifest]:
+        manifests = run.manifests.read_all(store, (name for name in names if role_of(name) in roles))
+        return [each for each in manifests if each.config and name_of(each).file == wanted]
+
+    current = [with_run_time(each, store.path) for each in with_role(Role.CURRENT)]
+    return latest_first([*current, *with_role(Role.SUPERSEDED, Role.PIN)])
+
+
+def replaced_manifests(run: Run) -> list[Manifest]:
+    """Return what a run turns into earlier versions: its own file's manifest, and the latest one of the same run.
+
+    The second may have another file, since any override, such as `device`, makes a command generate one.
+    """
+    name = parse_name(run.origin or run.named)
+
+    def is_version(manifest: Manifest) -> bool:
+        if name_of(manifest).config != name.config or run.called not in manifest.datasets:
+            return False
+        has_moved = run_id(manifest.name, manifest.origin) in run.replaces
+        return name_of(manifest).data == name.data or has_moved or has_read_data_of(manifest, run.config)
+
+    previous = next(filter(is_version, runs_of_same_file(run, run.store)), None)
+    return [manifest for manifest in (stored_manifest(run), previous) if manifest]
+
+
+def is_manifest_current(former: Manifest | None, now: Manifest) -> bool:
+    """Return whether the stored manifest is up to date. One from an older version without `facts_digest` is not.
+
+    Frozen recipes are compared by name only, since they also hold weight paths, which are resolved again when a model
+    is reused.
+    """
+    return (
+        former is not None
+        and former.facts.keys() == former.datasets.keys()
+        and (former.facts_digest, former.origin) == (now.facts_digest, now.origin)
+        and (former.data_digest, former.replaces) == (now.data_digest, now.replaces)
+        and former.clock == now.clock
+        and former.origin_read in ("", now.origin_read)
+        and former.frozen.keys() == now.frozen.keys()
+        and (
+            (former.datasets, former.features, former.named, former.place, former.recipes, former.asked)
+            == (now.datasets, now.features, now.named, now.place, now.recipes, now.asked)
+        )
+    )
+
+
+def check_name_available(run: Run, former: Manifest | None) -> None:
+    """Raise ConfigError if a video folder would take the dataset name of another, unless the config sets that name.
+
+    A previous folder that no longer exists gives up its name. Two runs that differ in their override of `root`
+    both keep their results.
+    """
+    if former is None or run.config.given_name or former.place == run.config.own_folder:
+        return
+    has_known_overrides = bool(former.data_digest) or not former.origin
+    if has_known_overrides and name_of(former).root != parse_name(run.origin or run.named).root:
+        return
+    if not former.place or (Path(former.place).is_dir() and not has_returned(run)):
+        raise ConfigError(
+            f"the name {run.called!r} is taken by {former.place or 'a public dataset'}; give this dataset "
+            "another name in the config: dataset: {name: " + run.config.dataset_name + ", as: NAME}"
+        )
+
+
+def _source_digests(run: Run) -> dict[str, str]:
+    """Map each video ID to its content digest, omitting videos that have none."""
+    return {video.id: source for video, source in zip(run.videos, run.videos.digests, strict=True) if source}
+
+
+def _feature_keys(run: Run) -> dict[str, dict[str, str]]:
+    """Return the artifact keys by feature name and source digest, unless they are neither needed nor stored.
+
+    A video has no key if it or one of its precomputed files could not be hashed.
+    """
+    sources = run.videos.digests
+    listed = {name: (needed | run.present[name]).tolist() for name, needed in run.needed.items()}
+    usable = set(compress(sources, run.videos.usable))
+    # A rejected copy of a usable video has other precomputed files, whose keys must not replace that video's.
+    rows = [row for row, problem in enumerate(run.videos.problems) if not (problem and sources[row] in usable)]
+    return {
+        name: {sources[row]: keys[row] for row in rows if keys[row] and listed[name][row]}
+        for name, keys in run.keys.items()
+    }
+
+
+def _named_keys(run: Run, evaluation: str) -> dict[str, dict[str, str]]:
+    """Return the keys of the dataset-level artifacts, such as models and scores, by kind and name."""
+    return {
+        "model": {f"{run.called}/{stage.label}": run.model_key(stage) for stage in run.stages.models},
+        "scores": {f"{run.called}/{stage.label}": run.scores_key(stage) for stage in run.stages.models},
+        "evaluation": {run.called: evaluation} if evaluation else {},
+    }

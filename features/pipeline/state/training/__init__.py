@@ -1,0 +1,1 @@
+"""What a run's models get: their inputs, validation videos and checkpoints."""

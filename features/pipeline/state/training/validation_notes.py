@@ -1,0 +1,52 @@
+"""What a run records and says about its models' validation videos."""
+
+from collections.abc import Iterable, Sequence
+
+from features.config.stages import ModelStage
+from features.datasets.splits import says_validation_is_unused
+from features.evaluate.caveats import SEEN_IN_TRAINING
+from features.pipeline.state.run import Run
+from features.pipeline.state.training.validation_videos import VALIDATION_SOURCES, wants_validation
+
+
+def withheld_warning(run: Run, stage: ModelStage) -> str:
+    """Explain why an optional `validation` lacks some or all of the validation videos; "" if it does not."""
+    offered = len(run.rows_for_validation(stage))
+    if not wants_validation(stage) or offered == len(run.validation_rows):
+        return ""
+    given = f"{offered:,} of {len(run.validation_rows):,} validation videos" if offered else "validation=None"
+    return (
+        f"fit gets {given}, since {'the others' if offered else 'the validation videos'} are also test videos; "
+        "put different videos into val/ and test/"
+    )
+
+
+def validation_sources(run: Run, stage: ModelStage) -> list[str]:
+    """Return the digests of a model's validation videos, in this run or in the one that trained it."""
+    if stage.learned and run.store.has("model", stage.learned):
+        with run.store.open("model", stage.learned) as model:
+            return list(model.meta["statistics"].get(VALIDATION_SOURCES, ()))
+    return sorted(run.videos.digests[row] for row in run.validated_on(stage).used)
+
+
+def validation_caveats(run: Run, stage: ModelStage, evaluated: Sequence[int]) -> list[str]:
+    """Return a caveat if `fit` got evaluated videos, or copies of them, to validate on. A fold never gets its own."""
+    sources = set(validation_sources(run, stage))
+    seen = sum(run.videos.digests[row] in sources for row in evaluated)
+    if not seen or (stage.recipe._held_out_folds and not stage.learned):
+        return []
+    return [SEEN_IN_TRAINING + (f" ({seen:,} of {len(evaluated):,})" if seen < len(evaluated) else "")]
+
+
+def missing_validation(run: Run, stage: ModelStage) -> str:
+    """Explain that a model lacks validation videos, as a phrase to follow its name; "" if it does not."""
+    if not wants_validation(stage) or stage.recipe._validation == "optional" or run.validation_rows:
+        return ""
+    folders = "put some into val/normal/ and val/abnormal/, or " if run.dataset.own else ""
+    return f"needs labelled validation videos for fit, but there are none; {folders}set the dataset's holdout: 0.2"
+
+
+def without_unused_notes(run: Run, notes: Iterable[str]) -> list[str]:
+    """Leave out a dataset's note that its validation videos are skipped, if a model gets them."""
+    used = any(map(wants_validation, run.stages.models)) and run.validation_rows
+    return [note for note in notes if not (used and says_validation_is_unused(note))]

@@ -1,0 +1,162 @@
+"""Reads the file of the model `import`, and puts its scores on the run's frames."""
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+import numpy as np
+
+from features.datasets.annotations.frame_tables import ByVideo
+from features.errors import ConfigError, DatasetError
+from features.forensics.audit_checks import format_names
+from features.forensics.audit_files import read_path
+from features.forensics.option_names import CONFIG_KEYS
+from features.forensics.score_readings import GivenScores, Reading, best_reading
+from features.forensics.table_column import TableColumn
+from features.forensics.video_names import read_listed_videos
+from features.models.imported import ScoreImportRecipe, digest_of_scores
+from features.models.user_model.scores import FrameScores, fill_margins
+from features.pipeline.jobs.job_logging import LOGGER
+from features.pipeline.state.run import Run
+from features.recipe import Weights
+from features.utils.readers.tables import SCORE
+from features.video.index import VideoIndex
+
+_ROW_ADVICE = (
+    "set 'list' to the file that names them in order: the .csv beside the export's ground truth, or its test.csv"
+)
+
+
+def read_imported_scores(
+    run: Run,
+    recipe: ScoreImportRecipe,
+    rows: Sequence[int],
+    names: Sequence[str] = (),
+    row_advice: str = _ROW_ADVICE,
+    copies_must_agree: bool = False,
+) -> dict[str, FrameScores]:
+    """Return each video's name -> the scores of its sampled frames. The `names` of the rows default to their IDs.
+
+    Raises DatasetError unless every video has scores, and with `copies_must_agree` if identical videos' differ.
+    """
+    named = dict(zip(names or [run.videos[row].id for row in rows], rows, strict=True))
+    indexes = {name: run.index(row) for name, row in named.items()}
+    sampled = {name: run.frame_numbers(row) for name, row in named.items()}
+    given, classes = _read_files(recipe)
+    try:
+        reading = _without_missing_frames(_choose_reading(given, indexes, sampled, row_advice), indexes)
+        _require_every_video(reading, indexes, sampled)
+        reading.require_certain(run.dataset)
+    except (ConfigError, DatasetError) as error:
+        raise DatasetError(f"{recipe.file.name}: {error}") from None
+
+    counted = "the sampled frames" if reading.is_sampled else "all frames"
+    LOGGER.info("%s has %s, and counts %s", recipe.file.name, reading.layout.text, counted)
+    by_class = {name: _without_missing_frames(reading.like(values), indexes) for name, values in classes.items()}
+    scores = {video: _on_sampled_frames(reading, by_class, video, numbers) for video, numbers in sampled.items()}
+    sources = {name: run.videos.digests[row] for name, row in named.items()}
+    return _same_for_copies(scores, sources, copies_must_agree)
+
+
+def _read_files(recipe: ScoreImportRecipe) -> tuple[GivenScores, dict[str, np.ndarray | ByVideo]]:
+    """Return the scores, and those of each class. The file's name is not in the key, so it cannot name a video."""
+    path = _planned_path(recipe.file)
+    listed = read_listed_videos(_planned_path(recipe.list)) if recipe.list else []
+    column = TableColumn(recipe.column, CONFIG_KEYS, recipe.classes)
+    values = _read_column(path, column)
+    if not column.is_used:
+        _reject_columns(recipe, path)
+    classes = {name: _read_column(path, column.of_class(name)) for name in recipe.classes}
+    for file in filter(None, (recipe.file, recipe.list)):  # a trainer may still have been writing
+        _planned_path(file)
+
+    given = GivenScores(values, listed, recipe.scores_from, options=CONFIG_KEYS)
+    if listed and not given.is_row:
+        LOGGER.warning("'list' is ignored, since %s names its videos", recipe.file.name)
+    return given, classes
+
+
+def _reject_columns(recipe: ScoreImportRecipe, path: Path) -> None:
+    """Raise DatasetError if the recipe names a column, since the file has no header."""
+    if recipe.column or recipe.classes:
+        option, name = ("column", recipe.column) if recipe.column else ("classes", recipe.classes[0])
+        raise DatasetError(f"{path.name} has no column {name!r}; remove {option!r}, or save a table with a header")
+
+
+def _planned_path(file: Weights) -> Path:
+    if file.path is None or digest_of_scores(file.path) != file.sha256:
+        raise DatasetError(f"{file.path} has changed since the run was planned, or cannot be read here; run again")
+    return file.path
+
+
+def _read_column(path: Path, column: TableColumn) -> np.ndarray | ByVideo:
+    return read_path(path, SCORE, column, False, defaultdict(list))
+
+
+def _choose_reading(given: GivenScores, indexes: Mapping[str, VideoIndex], sampled: ByVideo, advice: str) -> Reading:
+    if given.is_row and not given.listed and len(indexes) > 1:
+        raise DatasetError(f"it has all videos in one row; {advice}")
+    return best_reading(given, {video: index.frames for video, index in indexes.items()}, sampled)
+
+
+def _without_missing_frames(reading: Reading, indexes: Mapping[str, VideoIndex]) -> Reading:
+    """Drop the scores of frames that cannot be decoded, where a video has one for each frame that its labels count."""
+    if reading.is_sampled or reading.layout.tail is not None:
+        return reading
+    kept = {}
+    for video in reading.misfits:
+        row = reading.scores[video]
+        if len(row) == indexes[video].original_length and (places := indexes[video].places(len(row))) is not None:
+            kept[video] = row[places]
+    misfits = [video for video in reading.misfits if video not in kept]
+    return replace(reading, scores=reading.scores | kept, misfits=misfits)
+
+
+def _require_every_video(reading: Reading, indexes: Mapping[str, VideoIndex], sampled: ByVideo) -> None:
+    """Raise DatasetError unless each video has scores that fit its frames."""
+    if absent := [video for video in indexes if not len(reading.scores.get(video, ()))]:
+        unused = [name for name in reading.scores if name and name not in indexes]
+        others = f", but some for {format_names(unused)}" if unused else ""
+        raise DatasetError(
+            f"it has no scores for {format_names(absent)}{others}; give each test video's under its name"
+        )
+    if reading.misfits:
+        video = reading.misfits[0]
+        frames = indexes[video].frames
+        sampling = f", of which {len(sampled[video]):,} are sampled" if len(sampled[video]) != frames else ""
+        raise DatasetError(
+            f"{video} has {len(reading.scores[video]):,} scores and {frames:,} frames{sampling}; give all videos one "
+            "score per frame, or all one per 16-frame clip, and use the same 'frames' as for the export"
+        )
+
+
+def _on_sampled_frames(
+    reading: Reading, classes: Mapping[str, Reading], video: str, numbers: np.ndarray
+) -> FrameScores:
+    """Return a video's scores. Its unscored first and last frames take the nearest score."""
+    scores, missing = fill_margins(reading.at(video, numbers))
+    by_class = {name: fill_margins(each.at(video, numbers))[0] for name, each in classes.items()}
+    return FrameScores(scores, filled=int(missing.sum()), classes=by_class)
+
+
+def _same_for_copies(
+    scores: Mapping[str, FrameScores], sources: Mapping[str, str], must_agree: bool
+) -> dict[str, FrameScores]:
+    """Give the copies of a video the scores of the first by name, because the store finds scores by content.
+
+    A stochastic test, or one that depends on its batch, scores copies differently, and each result is as valid for
+    their content as the other. Their mean would be less noisy than any other video's scores.
+    """
+    first: dict[str, str] = {}
+    for video in sorted(scores):
+        original = first.setdefault(sources[video], video)
+        if np.allclose(scores[video].frames, scores[original].frames, equal_nan=True):
+            continue
+        if must_agree:
+            raise DatasetError(
+                f"{video} is a copy of {original}, but has other imported scores; give both the same scores, or move "
+                "one out of the dataset, with its labels"
+            )
+        LOGGER.info("%s and %s are identical videos, so both get the scores of the first", original, video)
+    return {video: scores[first[sources[video]]] for video in scores}

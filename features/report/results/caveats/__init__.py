@@ -1,0 +1,1 @@
+"""Caveats that are added when results are read or shown."""

@@ -1,0 +1,145 @@
+"""Result rows as a LaTeX `tabular` that needs no package."""
+
+import unicodedata
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import groupby
+from operator import itemgetter
+
+from features.evaluate.caveats import ON_VALIDATION_VIDEOS, label_set
+from features.evaluate.metrics.class_map import CLASS_MAPS
+from features.evaluate.metrics.classification import CLASS_ACCURACY
+from features.report.results.class_maps import defect_notes
+from features.report.results.columns import HEADLINE_METRIC, find_metric
+from features.report.results.leads import EARLIER_METHOD, TRAINED_MODEL
+from features.report.results.metrics import PAPER_METRICS
+from features.report.results.networks import describe_differences
+from features.report.results.options import format_feature_options
+from features.report.results.rows import CLASS_AUC, Row, distinct_rows, group_of, shown_spread
+from features.utils.text.formatting import printable
+
+ESCAPES = {
+    **{char: f"\\{char}" for char in "&%$#_{}"},
+    **{"\\": r"\textbackslash{}", "~": r"\textasciitilde{}", "^": r"\textasciicircum{}", '"': r"\texttt{\char34}"},
+    **{"<": r"\textless{}", ">": r"\textgreater{}", "|": r"\textbar{}", "`": r"\textasciigrave{}"},
+    # At the start of a row, these would be taken for arguments of the line break before it.
+    **{char: f"{{{char}}}" for char in "[]*"},
+}
+# The letters beyond ASCII that pdfLaTeX can set without packages: these, and ASCII letters with one of these accents.
+LETTERS = "ßæÆœŒøØłŁıµ°±×·–—‘’“”…"
+ACCENTS = dict(
+    zip("\u0300\u0301\u0302\u0303\u0304\u0306\u0307\u0308\u030a\u030b\u030c\u0327", "`'^~=u.\"rHvc", strict=True)
+)
+GREEK = (
+    "alpha beta gamma delta epsilon zeta eta theta iota kappa lambda mu nu xi o pi rho varsigma sigma tau upsilon phi"
+)
+GREEK_LETTERS = dict(zip("αβγδεζηθικλμνξοπρςστυφχψω", [*GREEK.split(), "chi", "psi", "omega"], strict=True))
+INTERVAL_NOTES = {
+    TRAINED_MODEL: "With one seed, an interval holds for that trained model only.",
+    EARLIER_METHOD: "Some intervals are from an earlier release: they ignore seeds, and may be too narrow.",
+}
+
+
+def format_latex(rows: Sequence[Row], metric: str = HEADLINE_METRIC.key, per_class: bool = False) -> str:
+    """Format rows in per cent, in groups of comparable ones. `metric` is shown beside those that papers report."""
+    keys = dict.fromkeys([HEADLINE_METRIC.key, *PAPER_METRICS, CLASS_ACCURACY, *CLASS_MAPS, metric])
+    titles = {key: find_metric(key).title for key in keys if any(row.get(key) is not None for row in rows)}
+    intervals = [key for key in titles if any(row.get(f"{key}_low") is not None for row in rows)]
+    if per_class:
+        titles, intervals = class_columns(rows), []
+    head = ["Model"]
+    for key, title in titles.items():
+        head += [escape(title), *([r"95\,\% interval"] if key in intervals else [])]
+    texts = _text_columns(rows)
+
+    def cells(row: Row) -> list[str]:
+        return [*_cells(row, titles, intervals), *(escape(text(row)) for text in texts.values())]
+
+    shown = distinct_rows(rows, lambda row: (group_of(row), cells(row)))  # two configs may share a model
+    if any(row.get("overrides") for row in shown):
+        texts["Run with"] = itemgetter("overrides")
+    layout = "l" + "c" * (len(head) - 1) + "p{4cm}" * len(texts)
+    head += texts
+    lines = [rf"\begin{{tabular}}{{{layout}}}", r"\hline", format_line(head)]
+    for (dataset, validation, protocol, labels), group in groupby(shown, key=group_of):
+        heading = escape(", ".join(filter(None, [dataset, validation, labels, f"protocol {protocol}"])))
+        lines += [r"\hline", format_line([rf"\multicolumn{{{len(head)}}}{{l}}{{\emph{{{heading}}}}}"])]
+        lines += (format_line(cells(row)) for row in group)
+    notes = [
+        note for scope, note in INTERVAL_NOTES.items() if intervals and any(row["lead_scope"] == scope for row in rows)
+    ]
+    notes += defect_notes(titles)
+    lines += [
+        r"\hline",
+        *(format_line([rf"\multicolumn{{{len(head)}}}{{l}}{{\footnotesize {note}}}"]) for note in notes),
+    ]
+    return "\n".join([*lines, r"\end{tabular}"]) + "\n"
+
+
+def _text_columns(rows: Sequence[Row]) -> dict[str, Callable[[Row], str]]:
+    """Return the columns of words that are not empty. "Method" tells the models with one label apart."""
+
+    def method(row: Row) -> str:
+        namesakes = [each["networks"] for each in rows if each["model"] == row["model"] and each.get("networks")]
+        return "; ".join(describe_differences(row.get("networks") or {}, namesakes))
+
+    texts: dict[str, Callable[[Row], str]] = {"Caveat": own_caveats, "Features": varied_features, "Method": method}
+    return {title: text for title, text in texts.items() if any(map(text, rows))}
+
+
+def own_caveats(row: Row) -> str:
+    """Return a row's caveats without those on validation videos and on its labels, which its heading states."""
+    caveats = row["caveat"].split("; ")
+    return "; ".join(each for each in caveats if not each.startswith(ON_VALIDATION_VIDEOS) and not label_set([each]))
+
+
+def varied_features(row: Row) -> str:
+    """Return the varied options of a row's features, unless its label shows them."""
+    return format_feature_options(row["model"], row.get("feature_options"))
+
+
+def class_columns(rows: Sequence[Row]) -> dict[str, str]:
+    """Return the column of each anomaly class's AUC, with the class's name."""
+    columns = [key for key in (rows[0] if rows else ()) if key.startswith(CLASS_AUC) and f"{key}_std" in rows[0]]
+    return {key: key.removeprefix(CLASS_AUC) for key in columns}
+
+
+def _cells(row: Row, titles: Mapping[str, str], intervals: Sequence[str]) -> Iterator[str]:
+    role = "" if row["role"] == "model" else f" ({row['role']})"
+    yield escape(row["model"]) + (f" ({row['seeds']} seeds)" if row["seeds"] > 1 else role)
+    for key in titles:
+        yield format_value(row, key)
+        if key in intervals:
+            low, high = row[f"{key}_low"], row[f"{key}_high"]
+            yield "--" if low is None else f"{100 * low:.1f}--{100 * high:.1f}"
+
+
+def format_value(row: Row, key: str) -> str:
+    """Format a metric in per cent, with its standard deviation over seeds."""
+    value = row[key]
+    spread = shown_spread(row, key)
+    return "--" if value is None else f"{100 * value:.2f}" + ("" if spread is None else rf" $\pm$ {100 * spread:.2f}")
+
+
+def format_line(cells: Sequence[str]) -> str:
+    """Join the cells of a table's row."""
+    return " & ".join(cells) + r" \\"
+
+
+def escape(text: str) -> str:
+    r"""Escape a name for LaTeX. A character that would stop pdfLaTeX is written as its code point.
+
+    >>> print(escape("50% a_b Čé α 广"))
+    50\% a\_b \v{C}\'{e} $\alpha$ U+5E7F
+    """
+    return "".join(map(_escape_character, unicodedata.normalize("NFC", printable(text))))
+
+
+def _escape_character(char: str) -> str:
+    if char.isascii() or char in LETTERS:
+        return ESCAPES.get(char, char)
+    if name := GREEK_LETTERS.get(char):
+        return "o" if name == "o" else f"$\\{name}$"
+    letter, *marks = list(unicodedata.normalize("NFD", char))
+    if letter.isascii() and letter.isalpha() and len(marks) == 1 and marks[0] in ACCENTS:
+        return f"\\{ACCENTS[marks[0]]}{{{letter}}}"
+    return f"U+{ord(char):04X}"

@@ -1,0 +1,103 @@
+"""Charts of a camera's daily activity: typical motion per hour, and activity at unusual hours."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any
+
+import numpy as np
+from markupsafe import Markup
+
+from features.report.charts import PALETTE, LineStyle, add_axes, styled_figure, swatch, to_inline_svg
+from features.report.data import CameraDay, OffHoursActivity
+from features.utils.text import formatting
+
+MAX_LISTED_EVENTS = 12  # per camera, longest first
+MIN_LABEL_GAP_HOURS = 0.8  # hours: markers closer than this share one time label
+MAX_ACTIVITY, MARKER_HEIGHT = (
+    1.25,
+    1.5,
+)  # relative to the busiest typical hour: cap on scored days, and height of the markers
+
+
+@dataclass(frozen=True)
+class DayChart:
+    """The daily activity chart of one camera.
+
+    video       ID of a video from this camera; "" if there is only one camera
+    dates       the scored dates, as text
+    line        legend swatch for the scored days
+    departures  activity at unusual hours, in chronological order
+    more        number of further such events that are not listed
+    """
+
+    video: str
+    dates: str
+    line: Markup
+    chart: Markup
+    departures: Sequence[OffHoursActivity]
+    more: int
+
+
+def parse_camera_day(noted: Mapping[str, Any], videos: Mapping[str, str]) -> CameraDay:
+    """Build a `CameraDay` from a model's statistics. `videos` maps source sha256 to video ID."""
+    visits = [
+        OffHoursActivity(videos[source], of_video["began"], at, seconds)
+        for source, of_video in noted["visits"].items()
+        if source in videos
+        for at, seconds in of_video["at"]
+    ]
+    return CameraDay(videos.get(noted["example"], ""), noted["usual"], noted["dates"], visits)
+
+
+def day_charts(days: Sequence[CameraDay]) -> list[DayChart]:
+    """Return a chart for each camera that has a daily profile."""
+    return [_day_chart(day, alone=len(days) == 1) for day in days]
+
+
+def _day_chart(day: CameraDay, alone: bool) -> DayChart:
+    """Build the chart of a camera's typical motion per hour, with the longest visits at unusual hours."""
+    longest = sorted(day.visits, key=lambda visit: -visit.seconds)[:MAX_LISTED_EVENTS]
+    shown = sorted(longest, key=lambda visit: visit.time)
+    video = "" if alone else day.video
+    dates = _format_dates(list(day.dates))
+    line = swatch(LineStyle("blue"))
+    label = (
+        f"Motion per hour on a typical day, and {formatting.format_count(len(day.visits), 'visit')} at unusual hours"
+    )
+    return DayChart(video, dates, line, _plot_day(day, shown, label), shown, len(day.visits) - len(shown))
+
+
+def _format_dates(dates: Sequence[str]) -> str:
+    """Format a single date, or the number of dates and their range."""
+    first, last = (f"{each.day} {each:%B %Y}" for each in map(datetime.fromisoformat, (dates[0], dates[-1])))
+    return first if len(dates) == 1 else f"{len(dates)} days from {first} to {last}"
+
+
+def _plot_day(day: CameraDay, departures: Sequence[OffHoursActivity], label: str) -> Markup:
+    """Plot the typical day as bars, each scored day as lines, and activity at unusual hours as markers."""
+    usual = np.array(day.usual, np.float64)  # None becomes NaN
+    busiest = float(np.nanmax(usual)) or 1.0
+    hours = np.arange(24)
+    with styled_figure(1000, 210) as figure:
+        axes = add_axes(figure, left=28, right=20, top=12, bottom=24)
+        axes.bar(hours + 0.5, np.nan_to_num(usual / busiest), width=0.94, color=PALETTE["muted"], alpha=0.35)
+        for motion in day.dates.values():
+            heights = np.minimum(np.array(motion, np.float64) / busiest, MAX_ACTIVITY)
+            axes.hlines(heights, hours + 0.03, hours + 0.97, color=PALETTE["blue"], linewidth=2)
+        last_labelled = -np.inf
+        for clock in sorted(visit.time.time() for visit in departures):
+            hour = clock.hour + clock.minute / 60
+            axes.plot([hour, hour], [0, MARKER_HEIGHT], color=PALETTE["vermillion"], linewidth=1.25)
+            axes.plot([hour], [MARKER_HEIGHT], marker="v", markersize=8, color=PALETTE["vermillion"])
+            if hour - last_labelled > MIN_LABEL_GAP_HOURS:
+                time_label = f"{clock.hour}:{clock:%M}"
+                axes.annotate(
+                    time_label, (hour, MARKER_HEIGHT), (8, 0), textcoords="offset points", va="center", weight="bold"
+                )
+                last_labelled = hour
+        axes.set(xlim=(0, 24), ylim=(0, MARKER_HEIGHT), yticks=[], ylabel="amount of motion", xticks=range(0, 25, 3))
+        axes.set_xticklabels([f"{hour}:00" for hour in range(0, 25, 3)])
+        axes.grid(visible=False)
+        axes.spines["left"].set_visible(False)
+        return to_inline_svg(figure, label)

@@ -1,0 +1,107 @@
+"""The report's curves of what the models logged in training, such as their loss."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+import numpy as np
+from markupsafe import Markup
+
+from features.models.history import COUNTERS, Entry, read_histories
+from features.report.charts import (
+    MAX_CURVE_POINTS,
+    LineStyle,
+    add_axes,
+    assign_line_styles,
+    styled_figure,
+    swatch,
+    to_inline_svg,
+)
+from features.report.data import TrainingCurve
+
+MAX_CHARTS, MAX_LINES = 24, 24
+MAX_SINGLE_VALUES = 48
+
+
+def read_training_curves(label: str, method: str, statistics: Mapping[str, Any]) -> Iterator[TrainingCurve]:
+    """Yield the curves in a model's history."""
+    for fold, history in read_histories(statistics):
+        series: dict[tuple[str, str], list[Entry]] = {}
+        for entry in history:
+            # Text such as a phase tells curves apart, unless every entry has its own.
+            part = ", ".join(f"{name} {value}" for name, value in entry.items() if isinstance(value, str))
+            for name in (name for name, value in entry.items() if name not in COUNTERS and _is_number(value)):
+                series.setdefault((str(name), part), []).append(entry)
+        for (quantity, part), entries in _joined_if_scattered(series).items():
+            counter, x = _counter(entries)
+            y = np.array([entry[quantity] for entry in entries], np.float64)
+            name = ", ".join(filter(None, [label, fold, part]))
+            yield TrainingCurve(method, quantity, counter, name, _averaged(x), _averaged(y), float(y[-1]))
+
+
+def _is_number(value: Any) -> bool:
+    return value is None or (isinstance(value, int | float) and abs(value) < 1e300)  # None leaves a gap
+
+
+def _joined_if_scattered(series: dict[tuple[str, str], list[Entry]]) -> dict[tuple[str, str], list[Entry]]:
+    if len({part for _, part in series}) <= MAX_LINES:
+        return series
+    joined: dict[tuple[str, str], list[Entry]] = {}
+    for (quantity, _), entries in series.items():
+        joined.setdefault((quantity, ""), []).extend(entries)
+    return joined
+
+
+def _counter(entries: Sequence[Entry]) -> tuple[str, np.ndarray]:
+    """Return the name and the values of the finest counter that keeps rising, or else the numbers of the entries."""
+    for name in COUNTERS:
+        if all(entry.get(name) is not None and _is_number(entry[name]) for entry in entries):
+            values = np.array([entry[name] for entry in entries], np.float64)
+            if (np.diff(values) > 0).all():
+                return name, values
+    return "log entry", np.arange(1.0, len(entries) + 1)
+
+
+def _averaged(values: np.ndarray) -> tuple[float, ...]:
+    return tuple(float(part.mean()) for part in np.array_split(values, min(len(values), MAX_CURVE_POINTS // 2)))
+
+
+def training_context(curves: Sequence[TrainingCurve]) -> dict[str, Any]:
+    """Return the template variables of the section: its charts, its single values, and how many series are left out.
+
+    A series of one point, as from one epoch or a final metric, is shown as a number.
+    """
+    points = [curve for curve in curves if len(curve.x) == 1][:MAX_SINGLE_VALUES]
+    groups: dict[tuple[str, str, str], list[TrainingCurve]] = {}
+    for curve in curves:
+        if len(curve.x) > 1:
+            groups.setdefault((curve.method, curve.quantity, curve.counter), []).append(curve)
+    shown = [group[:MAX_LINES] for group in groups.values()][:MAX_CHARTS]
+    styles = assign_line_styles([curve.name for group in shown for curve in group], [])
+    charts = [
+        {
+            "method": group[0].method,
+            "quantity": group[0].quantity,
+            "chart": _plot(group, styles),
+            "legend": [(swatch(styles[curve.name]), curve.name, f"{curve.last:.4g}") for curve in group],
+        }
+        for group in shown
+    ]
+    return {
+        "has_training": bool(charts or points),
+        "training": charts,
+        "single_values": [(point.name, point.quantity, f"{point.last:.4g}") for point in points],
+        "hidden_curves": len(curves) - len(points) - sum(map(len, shown)),
+    }
+
+
+def _plot(curves: Sequence[TrainingCurve], styles: Mapping[str, LineStyle]) -> Markup:
+    from matplotlib.ticker import MaxNLocator
+
+    with styled_figure(400, 240) as figure:
+        axes = add_axes(figure, left=60, right=18, top=18, bottom=46)
+        for curve in curves:
+            axes.plot(curve.x, curve.y, marker="o" if len(curve.x) < 4 else "", markersize=3, **styles[curve.name].line)
+        whole = all(float(curve.x[0]).is_integer() for curve in curves)
+        axes.xaxis.set_major_locator(MaxNLocator(5, steps=[1, 2, 5, 10], integer=whole, min_n_ticks=1))
+        axes.set_xlabel(curves[0].counter)
+        return to_inline_svg(figure, f"{curves[0].quantity} of {curves[0].method} in training")

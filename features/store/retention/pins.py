@@ -1,0 +1,102 @@
+"""Pinning in each store that holds an artifact, because `gc` reads only the manifests of its own store."""
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from features.errors import StoreError
+from features.store.digest import digest
+from features.store.manifest import PIN_SUFFIX, Manifest, is_pin, project_id
+from features.store.retention.kept import keep_copy, write_reader_pin
+from features.store.store import Store
+from features.utils.readers.safe_read import read_each
+
+
+@dataclass(frozen=True)
+class Pin:
+    """A pinned manifest, with its name and the folder of its store."""
+
+    store: Path
+    name: str
+    manifest: Manifest
+
+
+@dataclass
+class PinResult:
+    """What a pin could not cover.
+
+    unprotected  store -> (kind, key) of the artifacts that are in it, and in no store that took the pin
+    absent       (kind, key) of the artifacts that are in none of the stores
+    """
+
+    unprotected: dict[Path, set[tuple[str, str]]] = field(default_factory=dict)
+    absent: set[tuple[str, str]] = field(default_factory=set)
+
+
+def holder_folder(pin: Manifest) -> str:
+    """Return the folder in which `features pin` was run. The pin belongs to that project."""
+    return pin.pinned_by or pin.path
+
+
+def holder_id(pin: Manifest) -> str:
+    return project_id(Path(pin.pinned_by)) if pin.pinned_by else pin.project
+
+
+def find_pins(stores: Store) -> list[Pin]:
+    """List the pins of all projects in the first store and the named others. Damaged ones are logged and skipped."""
+    files = [
+        (store, name) for store in (stores, *stores.named_others) for name in store.manifest_names() if is_pin(name)
+    ]
+    return list(read_each(files, lambda file: _read_pin(*file)))
+
+
+def _read_pin(store: Store, name: str) -> Pin:
+    return Pin(store.path, name, store.read_manifest(name))
+
+
+def pin_manifest(stores: Store, manifest: Manifest, result: PinResult) -> None:
+    """Pin a manifest for the current folder, in the first store and the named others. Adds the shortfall to `result`.
+
+    Linked stores are not written to: another store names them, and not the user.
+    Raises StoreError if the first store cannot be written to.
+    """
+    folder = Path.cwd()
+    is_own = manifest.project == project_id(folder)
+    pin = replace(manifest, pinned_by="" if is_own else str(folder))
+    keep_copy(stores, _pin_name(pin), pin)
+    artifacts = set(pin.keys())
+    protected = _held_by(Store(stores.path), artifacts)
+    exposed = {}
+    for other in stores.others:
+        held = _held_by(other, artifacts)
+        if held and other in stores.named_others and _try_reader_pin(other, pin, held):
+            protected |= held
+        else:
+            exposed[other.path] = held
+    for path, held in exposed.items():
+        if only_there := held - protected:
+            result.unprotected.setdefault(path, set()).update(only_there)
+    result.absent |= artifacts.difference(protected, *exposed.values())
+
+
+def _pin_name(pin: Manifest) -> str:
+    if not pin.pinned_by:
+        return pin.pin_name
+    return f"{pin.name}.{digest('pin', [pin.recipes, pin.pinned_by])[:16]}{PIN_SUFFIX}"
+
+
+def _try_reader_pin(store: Store, pin: Manifest, held: Iterable[tuple[str, str]]) -> bool:
+    try:
+        write_reader_pin(store, pin, {key for _, key in held})
+    except StoreError:  # the caller reports what this leaves unprotected
+        return False
+    return True
+
+
+def _held_by(store: Store, artifacts: Iterable[tuple[str, str]]) -> set[tuple[str, str]]:
+    """Return the artifacts that a store has, listing each of its folders once."""
+    by_kind: dict[str, list[str]] = {}
+    for kind, key in artifacts:
+        by_kind.setdefault(kind, []).append(key)
+    present = store.all_present(by_kind)
+    return {(kind, key) for kind, keys in by_kind.items() for key, has in zip(keys, present[kind], strict=True) if has}

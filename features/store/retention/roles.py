@@ -1,0 +1,43 @@
+"""The role of a manifest, which its file name gives.
+
+Earlier versions read the same folder. To them, a replaced manifest is a superseded one and a reader's pin is a pin, so
+their `gc` keeps at least as much.
+
+0.5.0 takes names from any pin whose original manifest is not in the store. So a reader's pin has an empty manifest as
+its original, the placeholder. The prefix of both names keeps earlier versions from selecting the reader's project.
+"""
+
+from enum import Enum, auto
+
+from features.store.manifest import READER_PREFIX, is_pin, is_superseded
+
+REPLACED_MARK = ".replaced-"
+READER_MARK = ".reader-"
+
+
+class Role(Enum):
+    CURRENT = auto()  # of a config's last run
+    PIN = auto()
+    READER_PIN = auto()  # the part of a pin that is in a store other than its manifest's; it gives no names
+    SUPERSEDED = auto()  # of a config before it was edited, pulled or pushed; kept until `gc --changed`
+    REPLACED = auto()  # what an unchanged config lost when its videos or labels changed; kept for the grace period
+
+
+IN_USE = (Role.CURRENT, Role.PIN, Role.READER_PIN)
+
+
+def role_of(name: str) -> Role:
+    if name.startswith(READER_PREFIX):
+        return Role.READER_PIN
+    if is_pin(name):
+        return Role.READER_PIN if READER_MARK in name else Role.PIN
+    if is_superseded(name):
+        return Role.REPLACED if REPLACED_MARK in name else Role.SUPERSEDED
+    return Role.CURRENT
+
+
+def original_name(name: str) -> str:
+    """Return the name of the current manifest that a pinned or earlier one is a version of."""
+    if is_pin(name):
+        return name.rsplit(".", 2)[0]
+    return name.rpartition(".")[0] if is_superseded(name) else name

@@ -1,0 +1,1 @@
+"""Storing what the user's `fit` has changed, as data."""

@@ -1,0 +1,1 @@
+"""Paths and files: atomic writes, locks, digests and the operating system's errors."""

@@ -1,0 +1,1 @@
+"""The process: its environment, limits, signals and children."""

@@ -1,0 +1,1 @@
+"""Text for people and programs: formatting, quoting, and URLs without their passwords."""

@@ -1,0 +1,1 @@
+"""The parts of a frame that are excluded from scoring."""
