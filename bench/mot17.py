@@ -17,8 +17,8 @@ import av
 import numpy as np
 
 from bench.support import replay
-from bench.support._mot_metrics import Truth, evaluate_tracks, percent
 from bench.support.machine import save
+from bench.support.mot_metrics import Truth, evaluate_tracks, percent
 from bench.support.quality import parse_data_folder, require_evaluator, run_and_export
 from features.config.schema import read_config_keys
 from features.installation import find_config_file

@@ -23,9 +23,9 @@ from typing import Any, NamedTuple
 import numpy as np
 
 import features
-from bench.support._mot_metrics import Truth, evaluate_tracks, percent
 from bench.support.anomalous_people import POSE_NETWORK
 from bench.support.machine import save, shared
+from bench.support.mot_metrics import Truth, evaluate_tracks, percent
 from bench.support.quality import require_evaluator, require_files
 from features.cli.shared.configs import parse_overrides
 from features.cli.short_forms.dotted_keys import apply_overrides, locate_code
