@@ -82,6 +82,7 @@ def overrides_of_tried_models(work: Path, labels: Set[str]) -> list[str]:
 
 
 def model_names(values: Mapping[str, Any]) -> list[Any]:
+    """List what each entry of `models` names, whether it is a word or a mapping. Nothing is validated yet."""
     return [model.get("name") if isinstance(model, Mapping) else model for model in list_models(values.get("models"))]
 
 

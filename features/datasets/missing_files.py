@@ -24,6 +24,7 @@ class MissingData(FeaturesError):
 
     @property
     def own_videos_advice(self) -> list[str]:
+        """The message's line for users whose folder may not be this benchmark; empty if it has no other files."""
         return [OWN_VIDEOS_ADVICE] if self.has_other_files else []
 
     def __str__(self) -> str:

@@ -57,6 +57,7 @@ class Timeline:
 
     @property
     def frames(self) -> int:
+        """The video's length as labels count it, with the undecodable frames."""
         return len(self.seconds)
 
     def outside_error(self, problem: str, advice: str, start: float, end: float) -> DatasetError:

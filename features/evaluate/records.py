@@ -133,7 +133,7 @@ class ThresholdResult:
 
 @dataclass(frozen=True)
 class LocalisationResult:
-    """The spatial localisation metrics of one system. `report.columns` describes them."""
+    """The spatial localisation metrics of one system. `report.results.columns` describes them."""
 
     system: str
     role: Role

@@ -229,6 +229,7 @@ def _entry_digest(entry: str, folder: Path) -> str:
 
 
 def as_json(value: Any) -> Any:
+    """Convert an option's value, recursively, to plain values. Text such as `1e-3`, which YAML leaves, is a float."""
     if isinstance(value, Mapping):
         return {name: as_json(entry) for name, entry in value.items()}
     if isinstance(value, list | tuple):

@@ -75,6 +75,7 @@ def ground_truth_from_dataset(dataset: Dataset, name: str, listed: Sequence[List
 
 
 def count_frames(video: Path) -> int:
+    """Index a video, and return its length as labels count it, with the undecodable frames."""
     from features.video.reading import make_index  # most audits decode nothing
 
     return make_index(video).original_length

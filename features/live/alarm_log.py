@@ -86,6 +86,7 @@ class AlarmLog:
         self._start += found.seconds or 0.0  # exclude downtime from the throughput
 
     def flush_alarms(self, video_ended: bool = False) -> None:
+        """Treat the last score as final, and end the alarm in progress."""
         self._handle_events(self._alarms.add(np.empty(0), last=True), video_ended)
 
     def speed(self) -> str:

@@ -93,6 +93,7 @@ def origin_of(named: str, work: Path) -> str:
 
 
 def read_origin(file: Path) -> str:
+    """Return the name of the config from which a file was generated; "" if it has no such comment."""
     try:
         return str(json.loads(_read_comment(file, ORIGIN_PREFIX)))
     except ValueError:

@@ -20,6 +20,7 @@ from features.utils.text.quoting import quote_shell
 
 
 def needs_own_code(frozen: Any) -> bool:
+    """Return whether a stored recipe, or any within it, has a user's `FILE.py:NAME` as its backend."""
     if isinstance(frozen, Mapping):
         return is_reference(frozen.get("backend")) or needs_own_code(list(frozen.values()))
     return isinstance(frozen, list) and any(map(needs_own_code, frozen))
@@ -138,4 +139,5 @@ def current_version(library: Catalogue, training: Manifest, learned: str) -> Man
 
 
 def with_all_projects(library: Catalogue) -> Catalogue:
+    """Return a catalogue of the same store that is limited to no project or config."""
     return Catalogue(library.store, ALL_PROJECTS)

@@ -45,6 +45,7 @@ class LabelFile(FrameLabels):
 
     @cached_property
     def stored_values(self) -> np.ndarray:
+        """The file's values (frames,), before they are checked or compared with the video's length."""
         return _read_values(self.path, self._unused)
 
     @cached_property

@@ -27,4 +27,5 @@ STGNF_POSES = DataSource(
 
 
 def github_file(repository: str, commit: str, path: str) -> str:
+    """Return the URL of a file's content at one commit of the repository `owner/name`."""
     return f"https://raw.githubusercontent.com/{repository}/{commit}/{path}"

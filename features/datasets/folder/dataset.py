@@ -108,6 +108,7 @@ class Folder(Dataset):
 
     @cached_property
     def frame_labels(self) -> FolderFrameLabels:
+        """The label files and tables under the root, matched to the listed videos."""
         return FolderFrameLabels(self._listing, self.unreadable, self._timelines)
 
     @cached_property

@@ -22,6 +22,7 @@ _KEYPOINTS = re.compile(r'"keypoints"\s*:\s*\[\s*([-\d][^\]]*)\]')
 
 
 def was_misread_cached(path: Path, facts: FileFacts) -> bool:
+    """Return whether earlier versions misread a pose file. `facts` keeps the answer; a failed read is Transient."""
     try:
         return facts.get([path], lambda: _inspect(path))
     except OSError as error:

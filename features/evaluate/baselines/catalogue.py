@@ -147,7 +147,7 @@ def window_speed(artifacts: Artifacts, frames: int) -> np.ndarray:
 def relative_window_speed(artifacts: Artifacts, frames: int) -> np.ndarray:
     """Score each frame by its highest window speed relative to that location's usual speed in the same video.
 
-    An evaluation knows the frame rate and the training footage, and uses `by_place.PlaceBaseline` instead.
+    An evaluation knows the frame rate and the training footage, and uses `by_location.PlaceBaseline` instead.
     """
     from features.evaluate.baselines.by_location import fit_usual_speeds, speed_ratios
 

@@ -51,6 +51,7 @@ def name_object(box: Box, things: Sequence[NamedDetection]) -> str:
 
 
 def with_article(name: str) -> str:
+    """Turn a detector's class into the phrase for an event's description, such as "a bicycle"."""
     return f"a {name}"
 
 

@@ -78,6 +78,7 @@ def decodable_frames(scans: ScanCache | None, video: Video, source: str | None =
 
 
 def load_video_index(scans: ScanCache | None, video: Video, source: str | None) -> VideoIndex:
+    """Return the index that belongs to the stored digest `source`, if any does. Decodes only if `scans` lacks it."""
     if scans and source and (index := scans.index_by_digest(source)):
         return index
     index = cached_index(scans, video) if scans else None
@@ -90,6 +91,7 @@ def load_video_index(scans: ScanCache | None, video: Video, source: str | None) 
 
 
 def sampling_of(artifact: Artifact) -> Sampling:
+    """Return which frames of its video an artifact covers, from the recipe in its metadata."""
     return Sampling.from_parameters(artifact.meta["recipe"]["parameters"]["frames"]["parameters"])
 
 

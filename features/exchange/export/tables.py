@@ -31,6 +31,7 @@ def require_format(name: str) -> None:
 
 
 def require_listed(name: str, formats: Sequence[str]) -> None:
+    """Raise ConfigError, with the closest match, unless `name` is one of the table `formats`."""
     if name not in formats:
         raise ConfigError(
             f"unknown table format {name!r}{did_you_mean(name, formats)}; available: {', '.join(formats)}"

@@ -35,6 +35,7 @@ def find_listed_video(config: Config, dataset: str, video: str) -> Video | None:
 
 
 def listed_videos(config: Config, dataset: str) -> dict[str, Video]:
+    """Return ID -> video of a config, with its validation videos; empty if its dataset has another name."""
     listing = open_dataset(config)
     # Earlier releases named every folder dataset `folder`.
     if dataset not in (config.called(listing.name), config.given_name or listing.name):

@@ -75,6 +75,7 @@ def is_as_downloaded(path: Path) -> bool:
 
 
 def repository_folder(name: str) -> Path:
+    """Return where the cache keeps the model `owner/name`, whether or not it has been downloaded."""
     return _cache_folder() / f"models--{name.replace('/', '--')}"
 
 
@@ -92,6 +93,7 @@ def metadata_path(path: Path) -> Path:
 
 
 def read_words(path: Path) -> list[str]:
+    """Split a small text file of the cache, such as a branch's commit, at white space; [] if it is unreadable."""
     with suppress(OSError, UnicodeDecodeError):
         return path.read_text(encoding="utf-8").split()
     return []

@@ -74,6 +74,7 @@ class RemoteWriter(ConcatScoresWriter):
         self._send(methodcaller("credit", meta))
 
     def mark_empty(self, empty: np.ndarray) -> None:
+        """Tell the job which of the last frames have no objects, bool (frames,)."""
         self._send(methodcaller("mark_empty", empty))
 
 

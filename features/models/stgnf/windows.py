@@ -127,6 +127,7 @@ class PublishedRule(PoseWindowRule):
         return next(self.cut_in_batches(person, seg_len, stride, sys.maxsize), empty_windows(seg_len))
 
     def cut_in_batches(self, person: PoseTrack, seg_len: int, stride: int, size: int) -> Iterator[PoseWindows]:
+        """Yield up to `size` windows at a time. Each spans `seg_len` poses, so it may skip a few missing frames."""
         if self.fill:
             person = fill_missing_joints(person, self.follow_body)
         firsts = np.arange(0, len(person) - seg_len, stride)
@@ -213,6 +214,7 @@ class SoundRule(PoseWindowRule):
         return next(self.cut_in_batches(person, seg_len, stride, sys.maxsize), empty_windows(seg_len))
 
     def cut_in_batches(self, person: PoseTrack, seg_len: int, stride: int, size: int) -> Iterator[PoseWindows]:
+        """Yield up to `size` windows at a time. Each spans `seg_len` frames, with the missing poses interpolated."""
         person = fill_missing_joints(person, self.follow_body)
         if len(person) == 0 or person.frames[-1] - person.frames[0] + 1 < seg_len:
             return

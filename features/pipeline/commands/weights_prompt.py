@@ -50,9 +50,11 @@ def _require_found(downloaded: Sequence[Weights], config: Config) -> None:
 
 
 def can_ask() -> bool:
+    """Return whether a person can see a question and type the answer."""
     return sys.stdin.isatty() and has_terminal()
 
 
 def confirm(question: str) -> bool:
+    """Ask on standard error, and read one line. Any answer but `y` or `yes` declines."""
     print(question, end="", file=sys.stderr, flush=True)
     return sys.stdin.readline().strip().lower() in ("y", "yes")

@@ -32,5 +32,6 @@ def run_and_exit(work: Callable[[], None]) -> None:
 
 
 def flush_streams() -> None:
+    """Write buffered output, which a fork would print twice and `os._exit` would lose."""
     for stream in (sys.stdout, sys.stderr):
         stream.flush()

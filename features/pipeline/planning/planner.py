@@ -483,6 +483,7 @@ def _model_batch(forecast: Forecast, step: ModelStep) -> Batch:
 
 
 def generates_videos(dataset: Dataset) -> bool:
+    """Return whether a dataset writes its own files before a run, as the synthetic `plaza` does."""
     return type(whole_dataset(dataset)).prepare is not Dataset.prepare
 
 

@@ -189,6 +189,7 @@ class Plan:
         return announce_run(self.config.store[0], self.named, self.called, started) if self.batches else nullcontext()
 
     def log(self, rule: str, batch: str) -> Path:
+        """Return the path of one job's log file, in this plan's folder."""
         return self.folder / "logs" / rule / f"{batch}.log"
 
     def members(self, rule: str, batch: str) -> dict[int, Video]:
@@ -407,8 +408,10 @@ def _deserialise_video(
 
 
 def deserialise_annotation(category: str, runs: Sequence[Sequence[int]] | None, filed_as: str = "") -> Annotation:
+    """Restore an annotation from the plan's JSON, in which each abnormal run is [first frame, frame after it]."""
     return Annotation(category, None if runs is None else tuple((first, after) for first, after in runs), filed_as)
 
 
 def dataset_wide_batch(rule: str, name: str, seconds: float = 0.0) -> Batch:
+    """Return the batch of a job that is not divided by videos, such as a training. `seconds` is its estimate."""
     return Batch(batch_id(rule, [name]), name, 0, 0, 0, seconds)

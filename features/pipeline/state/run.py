@@ -185,6 +185,7 @@ class Run:
 
     @cached_property
     def validation_rows(self) -> list[int]:
+        """The positions in `videos` of the labelled validation videos."""
         return find_validation_rows(self.videos, self.validation_dataset)
 
     def rows_for_validation(self, stage: ModelStage) -> list[int]:
@@ -311,10 +312,12 @@ class Run:
         return not (self.store.has("model", self.model_key(stage)) or self.store.has("scores", self.scores_key(stage)))
 
     def validation_digest(self, stage: ModelStage) -> list[str]:
+        """Return the part of a model's key that covers its validation videos and their labels; [] if it gets none."""
         keys = [self.keys[name] for name in stage.reads.values()]
         return validation_digest(self.videos, self.validated_on(stage).used, keys)
 
     def model_key_with(self, stage: ModelStage, validation: Sequence[str]) -> str:
+        """Return the key of a trained model, given the result of `validation_digest`."""
         rows = self.trained_on(stage).used
         inputs = [
             *self._input_keys(stage, rows),

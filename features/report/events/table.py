@@ -189,6 +189,7 @@ class EventTable:
 
     @property
     def has_unchecked_footage(self) -> bool:
+        """Whether there is an outage, or `limit` has left out videos, so that no alarm does not mean no anomaly."""
         return bool(self.outages or self._left_out)
 
     def _was_checked(self, video: ReportVideo) -> bool:

@@ -47,6 +47,7 @@ class ResultTable(Generic[AnyRow]):
 
     @property
     def shows_spreads(self) -> bool:
+        """Whether any row has a standard deviation over seeds to print."""
         return any(family.shown_spreads for family in self.families.values())
 
     def short_of(self, row: AnyRow, metric: MetricColumn) -> str:
@@ -316,6 +317,7 @@ def ranked_families(evaluation: Evaluation, models: Sequence[ModelInfo]) -> list
 
 
 def rank_key(row: ResultRow) -> tuple[bool, float]:
+    """Return a sort key that puts the best row first, and those that have seen the test labels last."""
     return _saw_test_labels(row), ranking_key(row)
 
 
@@ -347,6 +349,7 @@ def why_not_evaluated(data: ReportData) -> tuple[str, str] | None:
 
 
 def why_no_metrics(split: str, has_labels: bool, labelling: str) -> tuple[str, str]:
+    """Return the reason and the remedy for a run without results. `labelling` says how to add labels."""
     if has_labels:
         return "none of the configured protocols applies to these scores", "add the protocol raw"
     return f"no {split} video has labels", labelling

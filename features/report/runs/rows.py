@@ -66,6 +66,7 @@ class StoredRun:
 
     @property
     def overrides(self) -> str:
+        """The words of `--config` that set this run apart from its config file; "" if there are none."""
         return config_overrides(self.root)
 
     @property

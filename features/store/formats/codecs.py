@@ -119,6 +119,7 @@ def _import_numcodecs(module: str) -> Any:
 
 @cache
 def import_blosc() -> Any:
+    """Return the Blosc module of numcodecs, set up for deterministic output."""
     blosc = _import_numcodecs("blosc")
     # Blosc's threads write blocks in completion order, which makes the output non-deterministic. They are also not
     # fork-safe.

@@ -97,6 +97,7 @@ class ZarrWriter:
             yield running.popleft().result()
 
     def end_threads(self) -> None:
+        """Wait for the compressions in progress, and cancel those that have not started."""
         if self._pool is not None:
             self._pool.shutdown(cancel_futures=True)
 

@@ -167,6 +167,7 @@ class ZipReader:
         return self.content_of(self.entries[name], data)
 
     def content_of(self, entry: ZipEntry, data: bytes | memoryview) -> bytes | memoryview:
+        """Cut an entry out of `data`, which starts at its header. Raises Damaged for a wrong name or CRC-32."""
         name = entry.name
         if len(data) < LOCAL.size:
             raise self._damage_error(f"{name} has no header")

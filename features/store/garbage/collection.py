@@ -94,11 +94,13 @@ def collect_dataset(store: Store, dataset: str, grace: float, choose: RunChooser
 
 
 def release_expired(references: References, grace: float, changed: bool) -> Release:
+    """Plan the release of the replaced manifests older than `grace` seconds; with `changed`, of old versions too."""
     names = references.with_role(Role.REPLACED) | (references.expired_versions(grace) if changed else set())
     return references.release(references.releasable(names, grace))
 
 
 def unused_in_store(references: References, release: Release, grace: float) -> UnusedFiles:
+    """Select the files that nothing needs after `release`, and that are older than `grace` seconds."""
     unused = [stored for stored in references.artifacts if stored.key not in release.used]
     files = _old_files(references, unused, release, abandoned_segments(references.store, grace), grace)
     # What only a record of replaced results lists is unused too, but its grace period has not passed.

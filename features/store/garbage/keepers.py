@@ -93,6 +93,7 @@ def _reason(references: References, name: str) -> Reason:
 
 
 def describe_run(manifest: Manifest) -> str:
+    """Name a run for the user, by the options that select it if its config was generated."""
     if not manifest.origin:
         return _describe(manifest)
     return f"{selecting_options(manifest)} ({', '.join(manifest.datasets)})"

@@ -92,9 +92,11 @@ class References:
         return set().union(*(keys.values() for _, keys in columns), *(self._parts[name] for name in names))
 
     def file(self, name: str) -> Path:
+        """Return the path of the manifest `name` in this store."""
         return self.store.path / manifest_path(name)
 
     def with_role(self, *roles: Role) -> set[str]:
+        """Return the names of the manifests that have any of these roles."""
         return {name for name in self.manifests if role_of(name) in roles}
 
     @cached_property

@@ -44,6 +44,7 @@ class Row(NamedTuple):
 
     @property
     def sampling(self) -> tuple[Any, ...]:
+        """The frames' number, size and timestamps. Two runs' features fit together only if these are equal."""
         return self.frames, self.height, self.width, self.time_base[:2], self.ticks
 
 
@@ -158,6 +159,7 @@ class Listing:
         return "labels" if any(self._is_relabelled(*pair) for pair in pairs) else ""
 
     def outdated_message(self, change: str) -> str:
+        """Explain that the dataset's `change`, such as "labels", is newer than this config's run, and what to do."""
         config = quote_shell(self.stored.origin or self.stored.config or "")
         return (
             f"the {change} of {self.dataset!r} have changed since the config {config} ran; run it again, "

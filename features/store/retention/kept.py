@@ -48,6 +48,7 @@ def keep_replaced(store: Store | RemoteStore, former: Manifest, current: Manifes
 
 
 def write_replaced(store: Store | RemoteStore, manifest: Manifest) -> None:
+    """Keep a copy of a manifest, named after its keys, so that `gc` spares them for the grace period."""
     store.write_manifest(f"{manifest.name}{REPLACED_MARK}{_keys_digest(manifest)}", manifest)
 
 
@@ -136,6 +137,7 @@ def _with_videos_of(manifest: Manifest, keys: Collection[str]) -> Manifest:
 
 
 def keys_of(manifest: Manifest) -> set[str]:
+    """Return the key of each artifact that a manifest lists, without its kind."""
     return {key for _, key in manifest.keys()}  # noqa: SIM118
 
 

@@ -39,6 +39,7 @@ def holder_folder(pin: Manifest) -> str:
 
 
 def holder_id(pin: Manifest) -> str:
+    """Return the ID of the project that set a pin, which need not be the one whose run it protects."""
     return project_id(Path(pin.pinned_by)) if pin.pinned_by else pin.project
 
 

@@ -16,6 +16,8 @@ READER_MARK = ".reader-"
 
 
 class Role(Enum):
+    """Why a store has a manifest. It decides whether that gives names, and how long `gc` keeps its artifacts."""
+
     CURRENT = auto()  # of a config's last run
     PIN = auto()
     READER_PIN = auto()  # the part of a pin that is in a store other than its manifest's; it gives no names
@@ -27,6 +29,7 @@ IN_USE = (Role.CURRENT, Role.PIN, Role.READER_PIN)
 
 
 def role_of(name: str) -> Role:
+    """Classify a manifest by the marks in its file name, without reading it."""
     if name.startswith(READER_PREFIX):
         return Role.READER_PIN
     if is_pin(name):

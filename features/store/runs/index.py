@@ -19,6 +19,7 @@ class RunIndex:
             self.add(run)
 
     def add(self, run: Manifest) -> None:
+        """Register a run under its project, its file and its overrides of the data."""
         name = name_of(run)
         of_file = self._by_file[run.project, name.file]
         by_data = self._positions[run.project, name.file, max(name.data, default="")]

@@ -33,11 +33,16 @@ def without_replaced(runs: Sequence[Manifest], keep_renamed: bool = False) -> li
 
 
 def records_replacement(later: Manifest, run: Manifest) -> bool:
+    """Return whether `later` lists `run` as moved, and `run` has not run again since."""
     until = later.replaces.get(run_id(run.name, run.origin))
     return until is not None and run_time(run) <= until and later.project == run.project
 
 
 def has_replaced(later: Manifest, run: Manifest, keep_renamed: bool = False) -> bool:
+    """Return whether `later` stands for `run`. Under another dataset name, it must share a video's content.
+
+    With `keep_renamed`, a run under another dataset name is never replaced.
+    """
     if not records_replacement(later, run):
         return False
     if later.datasets.keys() == run.datasets.keys():

@@ -46,6 +46,7 @@ class RunName(NamedTuple):
 
     @property
     def overrides_limit(self) -> bool:
+        """Whether `limit` is the first override of the config file."""
         return self.config.startswith(f"{self.file} limit=")
 
     @property
@@ -55,6 +56,7 @@ class RunName(NamedTuple):
 
     @property
     def without_root(self) -> "RunName":
+        """The name of the same config on its file's own folder of videos."""
         return RunName(self.config, self.data - {f"root={self.root}"})
 
 

@@ -48,6 +48,7 @@ def run_time(manifest: Manifest) -> float:
 
 
 def latest_first(manifests: Iterable[Manifest]) -> list[Manifest]:
+    """Sort manifests by when they last ran, even if that run had nothing to do."""
     return sorted(manifests, key=run_time, reverse=True)
 
 

@@ -76,6 +76,7 @@ def is_limited(run: Manifest) -> bool:
 
 
 def is_limited_trial(run: Manifest) -> bool:
+    """Return whether a run got its `limit` from `--config`, and not from its file."""
     return is_limited(run) and name_of(run).overrides_limit
 
 

@@ -95,6 +95,7 @@ class RemoteStore:
         return sorted(path.stem for path in self._files("roots") if path.match("[!.]*.json"))
 
     def strict_manifest_names(self) -> list[str]:
+        """List the manifests for code that deletes or overwrites. Here, `manifest_names` is as strict."""
         return self.manifest_names()
 
     def read_manifest(self, name: str) -> Manifest:

@@ -1,4 +1,4 @@
-"""The Python objects that can be stored as JSON and raw arrays. `graph_difference` writes them, `graph_patch` reads.
+"""The Python objects that can be stored as JSON and raw arrays. `difference` writes them, and `patch` reads them.
 
 Unlike a pickle, the result names no function to call. Applying it sets values, and creates instances of the user's own
 classes, of torch modules and of scikit-learn estimators, without their constructors. Text is limited to plain words,

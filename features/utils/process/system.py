@@ -55,6 +55,7 @@ def usable_cores() -> int:
 
 
 def affinity_cores() -> int:
+    """Count the logical CPUs that this process may run on; all of them where the system has no affinity mask."""
     return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 
 

@@ -207,6 +207,7 @@ class Sheet:
         return f"{self.where(row)}: {self.column_name(column)} is {self.rows[row][column][:80]!r}"
 
     def column_name(self, column: int) -> str:
+        """Name a column for a message: its quoted header, or else its number, counted from 1."""
         return repr(self.head[column]) if any(self.head[column : column + 1]) else f"column {column + 1}"
 
     def _normalize_decimals(self, cells: list[str]) -> list[str]:

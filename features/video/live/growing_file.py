@@ -35,6 +35,7 @@ class GrowingFile(io.FileIO):
         self._interrupt: BaseException | None = None
 
     def read(self, size: int | None = -1, /) -> bytes:
+        """Return up to `size` bytes, and wait for them if necessary. No bytes mean the end; it never raises."""
         if self._has_failed:
             return b""
         try:

@@ -28,9 +28,11 @@ class ExpectedFolders(Expected):
     folders: Sequence[Path]
 
     def holds(self) -> bool:
+        """Return whether each path is a directory, whatever it contains."""
         return all(map(Path.is_dir, self.folders))
 
     def condition(self, out: Path) -> str:
+        """Return one `[ -d ... ]` per folder, with paths relative to `out`."""
         return " && ".join(f"[ -d {_relative(folder, out)} ]" for folder in self.folders)
 
 
@@ -42,10 +44,12 @@ class ExpectedContents(Expected):
     files: Mapping[str, bytes]
 
     def holds(self) -> bool:
+        """Compare each file byte by byte. A missing one differs."""
         paths = {self.folder / name: content for name, content in self.files.items()}
         return all(path.is_file() and path.read_bytes() == content for path, content in paths.items())
 
     def condition(self, out: Path) -> str:
+        """Return a shell test of Git's hash of the concatenated files, with paths relative to `out`."""
         # The script needs Git anyway, whereas the programs for checksums differ between systems.
         content = b"".join(self.files.values())
         digest = hashlib.sha1(b"blob %d\0" % len(content) + content, usedforsecurity=False).hexdigest()
@@ -62,6 +66,7 @@ class ExpectedImages(Expected):
     counts: Mapping[str, int]
 
     def holds(self) -> bool:
+        """Count the images in each subfolder, without opening them. Subfolders without any are ignored."""
         counts = {video.name: len([*video.glob(f"*{self.suffix}")]) for video in self.folder.glob("*/")}
         return {name: count for name, count in counts.items() if count} == self.counts
 

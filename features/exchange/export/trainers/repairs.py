@@ -16,6 +16,7 @@ ONE_LIGHTNING_PROCESS = Environment(
 
 
 def keep_given_gpu(file: str, option: str) -> Replace:
+    """Let the job's `CUDA_VISIBLE_DEVICES` win over `option`, the expression that the code assigns to it."""
     return Replace(
         "It would take the machine's first GPU, even if that belongs to another job",
         file,
@@ -24,24 +25,29 @@ def keep_given_gpu(file: str, option: str) -> Replace:
 
 
 def no_pkg_resources(file: str) -> Replace:
+    """Import `packaging` directly in a copy of OpenAI's CLIP, which takes it from setuptools."""
     texts = {"from pkg_resources import packaging": "import packaging.version"}
     return Replace("Setuptools has dropped pkg_resources", file, texts)
 
 
 def numpy_int(*files: str) -> Replace:
+    """Replace the removed alias `np.int` by the built-in `int`."""
     return Replace("NumPy 1.24 has dropped np.int", files, {"np.int": "int"})
 
 
 def unused_import(module: str, *files: str) -> Replace:
+    """Remove `import module`, so that its package need not be installed."""
     return Replace(f"It imports {module}, which it never uses", files, {f"import {module}": "pass"})
 
 
 def no_visdom(file: str, call: str = "visdom.Visdom(env=env, **kwargs)") -> Replace:
+    """Remove the import of Visdom, and replace `call`, which creates its client, by an object that plots nothing."""
     reason = "It plots to a server with Visdom, which pip cannot build with today's setuptools"
     return Replace(reason, file, {"import visdom": "pass", call: NO_DASHBOARD})
 
 
 def shuffle_on_cpu(file: str) -> Replace:
+    """Make `RandomSampler` use NumPy's generator, before the file's main block runs."""
     shuffle = "lambda self: iter(np.random.permutation(len(self)).tolist())"
     return Replace(
         "From torch 1.9 on, its loaders cannot shuffle, because its tensors are on the GPU by default",

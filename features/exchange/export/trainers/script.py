@@ -23,10 +23,12 @@ class Script:
 
     @property
     def path(self) -> Path:
+        """The shell script's file, such as `run-RTFM.sh`, beside the checkout."""
         return self.code.with_name(f"run-{self.code.name}.sh")
 
     @property
     def url(self) -> str:
+        """The repository's address on GitHub, for `git clone`."""
         return f"https://github.com/{self.source}"
 
     @property
@@ -36,6 +38,7 @@ class Script:
         return f"{self.name} cannot run on this export: {obstacles[0].reason}" if obstacles else ""
 
     def select(self, kind: type[StepKind]) -> list[StepKind]:
+        """Return the steps of one class, in the order in which they run."""
         return [step for step in self.steps if isinstance(step, kind)]
 
 
@@ -47,6 +50,7 @@ def plan_scripts(
 
 
 def plan_script(repository: Repository[Export], steps: Iterable[Step], out: Path, options: ConfigOptions) -> Script:
+    """Collect the repository's repairs and the `steps`, up to the first obstacle. Nothing is written."""
     planned: list[Step] = [*repository.repairs]
     for step in steps:
         planned.append(step)

@@ -53,6 +53,7 @@ class FurtherExport:
     replaces: Path | None = None
 
     def is_done(self) -> bool:
+        """Return whether all files that this export leaves are already there."""
         return all(each.holds() for each in self.expected)
 
     def command(self, options: ConfigOptions) -> str:
@@ -203,4 +204,5 @@ class Repository(Generic[Export]):
 
     @property
     def folder_name(self) -> str:
+        """The name that `git clone` gives the checkout: `source` without its owner."""
         return self.source.partition("/")[2]

@@ -58,6 +58,7 @@ def _escaped(label: str) -> str:
 
 
 def has_labels(run: Run, video: Video) -> bool:
+    """Return whether a video has a video-level annotation or frame labels."""
     return bool(video._listed_annotation) or run.dataset.labels_for(video.id, 0) is not None
 
 

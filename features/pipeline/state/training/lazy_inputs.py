@@ -17,6 +17,7 @@ from features.store.store import Store
 
 
 def open_stored_feature(store: Store, keys: Mapping[str, str], kind: str) -> Artifact:
+    """Open one video's artifact of `kind`. As a `partial`, this can be pickled, unlike a closure over the run."""
     return store.open(kind, keys[kind])
 
 
@@ -34,6 +35,7 @@ class Lazy:
     folder: Path = field(default_factory=Path.cwd)
 
     def __call__(self) -> Any:
+        """Call the function in `folder`, even if the user's code has changed the working directory."""
         if self.folder == Path.cwd():
             return self.function()
         with chdir(self.folder):
@@ -52,4 +54,5 @@ def _decompress(items: list[bytes]) -> Iterator[Any]:
 
 
 def portable(truth: FrameTruth) -> FrameTruth:
+    """Return the ground truth in a form that can be pickled. Its masks are still read only on demand."""
     return replace(truth, masks=truth.masks and Lazy(truth.masks))

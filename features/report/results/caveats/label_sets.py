@@ -33,6 +33,7 @@ class LabelledVideo:
 
     @property
     def category(self) -> str:
+        """The video's class; "" if it has none, or if the manifest does not record it."""
         return self.metadata.category if self.metadata else ""
 
 

@@ -58,6 +58,7 @@ def is_abnormal(video: VideoMetadata) -> bool:
 
 
 def require_cubes(dataset: CubeDataset) -> Iterator[Obstacle]:
+    """Yield an obstacle for each split that has no videos, or no boxes in them."""
     videos = {"train": dataset.train, "test": dataset.test}
     for split, cubes in dataset.cubes.items():
         if not videos[split]:

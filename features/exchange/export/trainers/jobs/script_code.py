@@ -39,6 +39,7 @@ def _git_files(folder: Path, words: Sequence[str]) -> list[str]:
 
 
 def code_digest(folder: Path, files: Sequence[str]) -> str:
+    """Hash the names and contents of `files`, which are relative to `folder`, so that the folder can move."""
     return digest("code of a script", ascii([(name, cached_sha256(folder / name)) for name in files]))
 
 

@@ -37,6 +37,7 @@ class PoseVideo:
 
     @property
     def longest_track(self) -> int:
+        """The most poses that one person has, without the track's gaps; 0 if there is nobody."""
         return max(map(len, self.tracks), default=0)
 
 

@@ -16,7 +16,7 @@ from features.extract.pretrained.weights import allow_missing_weights
 from features.installation import PACKAGE_DIR
 from features.recipe import Context
 
-STEPS_DIGEST = "a9621c25bd329f69"
+STEPS_DIGEST = "4cd67ce1b2a734b0"
 
 
 def recipe(folder, trainer="RTFM", **options):

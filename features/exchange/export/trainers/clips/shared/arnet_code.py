@@ -32,6 +32,7 @@ REPAIRS = [
 
 
 def require_lists_and_aucs(export: ClipExport) -> Iterator[Obstacle]:
+    """Yield an obstacle unless there is an AUC both on all test videos and on the abnormal ones alone."""
     yield from require_test_auc(export)
     if 0 not in scored_labels(video for video in export.of_split("test") if video.annotation.abnormal):
         yield Obstacle(

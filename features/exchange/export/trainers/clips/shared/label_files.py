@@ -17,10 +17,12 @@ NORMAL_CLASS = "Normal"
 
 
 def anomaly_categories(export: ClipExport) -> set[str]:
+    """Return the classes of the abnormal videos in all splits."""
     return {video.annotation.category for video in export.videos if video.annotation.abnormal}
 
 
 def labels_as_float32(video: ClipVideo) -> np.ndarray:
+    """Return the frame labels (frames,) of a video that is known to have them."""
     assert video.labels is not None
     return video.labels.astype(np.float32)
 
@@ -33,6 +35,7 @@ def padded_labels(video: ClipVideo) -> np.ndarray:
 
 
 def write_splits(export: ClipExport) -> list[str]:
+    """Write `train_split.txt` and `test_split.txt`, with one video per line, and return a summary of each."""
     splits: tuple[Split, Split] = ("train", "test")
     return [export.write(f"{split}_split.txt", [video.name for video in export.of_split(split)]) for split in splits]
 
@@ -63,6 +66,7 @@ def write_pickle(path: Path, content: Mapping[str, Any]) -> None:
 
 
 def require_labels(need: str, videos: Sequence[ClipVideo]) -> None:
+    """Raise ConfigError if any of the videos has unknown frame labels. The message starts with `need`."""
     unknown = [video.name for video in videos if not video.known]
     if unknown:
         raise ConfigError(f"{need}, but they are unknown for {len(unknown)}, e.g. {unknown[0]}; choose another trainer")

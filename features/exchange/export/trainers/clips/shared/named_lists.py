@@ -26,6 +26,7 @@ def find_name(videos: Iterable[ClipVideo], pattern: str) -> str:
 
 
 def require_clips(videos: Iterable[ClipVideo]) -> Iterator[Obstacle]:
+    """Yield an obstacle for each video that is shorter than one clip."""
     for video in videos:
         if not video.rows:
             yield Obstacle(f"{printable(video.name)} is too short for a clip; add 'tail: repeat' to 'clips'")

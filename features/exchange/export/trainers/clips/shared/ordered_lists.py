@@ -54,10 +54,12 @@ class OrderedLists:
         return ordered_list_writer(self.train, self.test, self.truth, self.crops, use="")(export)
 
     def paths(self, export: ClipExport) -> ListPaths:
+        """Fill in the dataset's name, and return where these files are in the export's folder."""
         train, test, truth = (export.out / name.format(export.dataset) for name in (self.train, self.test, self.truth))
         return ListPaths(train, test, truth, truth.with_suffix(".csv"))
 
     def obstacles(self, export: ClipExport) -> Iterator[Obstacle]:
+        """Yield an obstacle if training lacks normal or abnormal videos, or the ground truth was not exported."""
         yield from require_both_kinds(export)
         yield from require_file(export, self.truth.format(export.dataset))
 

@@ -18,6 +18,7 @@ def count_pairs(export: ClipExport, usual: int) -> int:
 
 
 def require_both_kinds(export: ClipExport) -> Iterator[Obstacle]:
+    """Yield an obstacle unless the training split has abnormal and normal videos, as multiple-instance losses need."""
     abnormal, normal = count_training_videos(export)
     if not abnormal or not normal:
         yield Obstacle(
@@ -27,6 +28,7 @@ def require_both_kinds(export: ClipExport) -> Iterator[Obstacle]:
 
 
 def require_test_videos(export: ClipExport) -> Iterator[Obstacle]:
+    """Yield an obstacle if the test split is empty."""
     if not export.of_split("test"):
         yield Obstacle("it needs test videos, but there are none; move some to test/, or mark them in split.csv")
 

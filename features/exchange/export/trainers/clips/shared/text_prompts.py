@@ -23,6 +23,7 @@ def format_names(names: Iterable[str]) -> str:
 
 
 def require_clip_channels(export: ClipExport, preset: str) -> Iterator[Obstacle]:
+    """Yield an obstacle unless the features are as wide as CLIP's text embeddings. Its advice names `preset`."""
     if export.channels != CLIP_CHANNELS:
         is_imported = any(video.is_imported for video in export.videos)
         advice = f"set 'clips: {preset}', and run again"
@@ -35,6 +36,7 @@ def require_clip_channels(export: ClipExport, preset: str) -> Iterator[Obstacle]
 
 
 def require_rows(videos: Iterable[ClipVideo]) -> Iterator[Obstacle]:
+    """Yield one obstacle if any video is shorter than a clip."""
     if empty := [video.name for video in videos if not video.rows]:
         yield Obstacle(
             f"it needs a clip in each video, but {empty[0]} is too short; add 'tail: repeat' to 'clips', and run again"
@@ -42,5 +44,6 @@ def require_rows(videos: Iterable[ClipVideo]) -> Iterator[Obstacle]:
 
 
 def require_abnormal_test_video(export: ClipExport) -> Iterator[Obstacle]:
+    """Yield an obstacle if all test videos are normal, since the trainer's AUC is then undefined."""
     if not any(video.annotation.abnormal for video in export.of_split("test")):
         yield Obstacle("it computes an AUC, but no test video is abnormal; add one, and label its frames")
