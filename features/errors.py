@@ -98,19 +98,6 @@ class ConfigErrors(ConfigError):
         return distinct[0] if len(distinct) == 1 else ConfigErrors(*distinct)
 
 
-class _FeatureMissing(ConfigError):
-    """A feature or model reads a feature that was not requested. `place` says where features are requested."""
-
-    place = "under 'features' in the config"
-
-    def __init__(self, problem: str, what: str = "it", alternative: str = "") -> None:
-        super().__init__(problem, what, alternative)
-
-    def __str__(self) -> str:
-        problem, what, alternative = self.args
-        return f"{problem}; add {what} {self.place}" + (f"; or {alternative}" if alternative else "")
-
-
 class DatasetError(FeaturesError):
     """A dataset folder lacks the expected files."""
 

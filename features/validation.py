@@ -31,6 +31,19 @@ _EXPECTED = {
 _TYPE_TAG = re.compile(r"str|int|float|bool|constrained-\w+|[\w-]+\[.*\]")
 
 
+class FeatureMissing(ConfigError):
+    """A feature or model reads a feature that was not requested. `place` says where features are requested."""
+
+    place = "under 'features' in the config"
+
+    def __init__(self, problem: str, what: str = "it", alternative: str = "") -> None:
+        super().__init__(problem, what, alternative)
+
+    def __str__(self) -> str:
+        problem, what, alternative = self.args
+        return f"{problem}; add {what} {self.place}" + (f"; or {alternative}" if alternative else "")
+
+
 class ValidationProblem(NamedTuple):
     """A validation problem: its location (`resize.size`; empty if it involves several fields) and description."""
 

@@ -39,7 +39,7 @@ class Chunk:
     began: str = ""
 
     @property
-    def _count(self) -> int:
+    def count(self) -> int:
         """The number of frames, without the two of context."""
         return len(self.times) - 2
 

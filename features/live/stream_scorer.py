@@ -107,9 +107,9 @@ class _WindowStream:
         done = 0
         while scores and done < len(scores.frames):
             chunk = self._waiting.popleft()
-            count = min(chunk._count, len(scores.frames) - done)
-            if count < chunk._count:
-                self._waiting.appendleft(chunk.part(count, chunk._count))
+            count = min(chunk.count, len(scores.frames) - done)
+            if count < chunk.count:
+                self._waiting.appendleft(chunk.part(count, chunk.count))
             yield ViewStatus("ok", float(chunk.times[0]))
             yield chunk.part(0, count), scores.part(done, done + count)
             done += count

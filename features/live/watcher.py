@@ -106,11 +106,11 @@ class Watcher:
             before = min(after, int(np.searchsorted(chunk.times, gap.start - _ROUNDING_SECONDS)))
             if before:
                 self._alarms.add(chunk.part(0, before), scores.part(0, before))
-            if after == chunk._count:
+            if after == chunk.count:
                 return
             self._report_gap()
-            scores = scores.part(after, chunk._count)
-            chunk = chunk.part(after, chunk._count)
+            scores = scores.part(after, chunk.count)
+            chunk = chunk.part(after, chunk.count)
         self._alarms.add(chunk, scores)
 
     def _report_gap(self) -> None:

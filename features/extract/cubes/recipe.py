@@ -7,7 +7,7 @@ from typing import Any, ClassVar
 import numpy as np
 from pydantic import Field
 
-from features.errors import ConfigError, _FeatureMissing
+from features.errors import ConfigError
 from features.extract.boxes.backend import COLUMNS, DETECTOR, TYPICAL_BOXES_PER_FRAME
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.cubes.crop import Border, crop_cubes, is_nonempty, sliding_windows
@@ -23,7 +23,7 @@ from features.store.arrays.specs import ArraySpec
 from features.store.arrays.table import TableWriter
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.chunks.tables import with_small_chunks
-from features.validation import require_known
+from features.validation import FeatureMissing, require_known
 
 PRESETS: dict[str, dict[str, Any]] = {
     "lbrspr": {"context": 2, "border": "hard", "patch": 32},
@@ -203,7 +203,7 @@ def _upstream_recipes(context: Context, with_flow: bool) -> dict[str, Any]:
     needed = ["boxes", "flow"] if with_flow else ["boxes"]
     missing = [repr(kind) for kind in needed if kind not in context.recipes]
     if missing:
-        raise _FeatureMissing(f"the feature 'cubes' needs {' and '.join(missing)}")
+        raise FeatureMissing(f"the feature 'cubes' needs {' and '.join(missing)}")
 
     return {
         "flow": context.recipes["flow"] if with_flow else None,

@@ -14,7 +14,7 @@ from features.datasets.annotations.object_masks import (
     read_tracks,
 )
 from features.datasets.keypoints import to_openpose18
-from features.errors import DatasetError, SourceError, _FeatureMissing
+from features.errors import DatasetError, SourceError
 from features.extract.feature import Extractor, FeatureRecipe, PlainRecipe, Progress, VideoInput
 from features.extract.parameters import validate_options
 from features.extract.poses.recipe import PosesRecipe
@@ -25,7 +25,7 @@ from features.store.arrays.specs import ArraySpec
 from features.store.arrays.table import Table
 from features.store.artifact import ArtifactWriter
 from features.store.chunks.tables import with_small_chunks
-from features.validation import require_known
+from features.validation import FeatureMissing, require_known
 
 ABNORMAL_JOINTS = "abnormal_joints"
 # A checksum covers a multiple of this many rows, if they fit in 16 MiB. Content digests depend on it.
@@ -97,7 +97,7 @@ class PersonLabelsRecipe(PlainRecipe, FeatureRecipe, Extractor, RowPerObject):
         """Build the recipe from `inclusive`, `published`, or a mapping with `rule`."""
         entry = cls._expand_name(choice) if isinstance(choice, str) else dict(choice)
         if "poses" not in context.recipes:
-            raise _FeatureMissing("the feature 'person_labels' needs 'poses'")
+            raise FeatureMissing("the feature 'person_labels' needs 'poses'")
         require_known("person_labels", entry, ["rule"])
         return validate_options(cls, "person_labels", {"poses": context.recipes["poses"], **entry})
 

@@ -172,11 +172,11 @@ class ImportedPoses(PoseBackend):
 
 def _drop_spare_frames(people: People, recording: Recording, name: str) -> People:
     """Drop the poses just after the end of a video whose length is not exact. Raises SourceError for later ones."""
-    if not recording._spare_frames:
+    if not recording.spare_frames:
         return people
 
     last = people.frames.max(initial=0)
-    if last >= recording.frames + recording._spare_frames:
+    if last >= recording.frames + recording.spare_frames:
         raise SourceError(
             f"{name} has poses up to frame {last}, but the video's clip features or its list give {recording.frames} "
             "frames; add the video itself, or import poses that were estimated from this exact video"

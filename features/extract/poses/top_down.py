@@ -9,12 +9,13 @@ import numpy as np
 from pydantic import AfterValidator, BeforeValidator, Field
 
 from features.datasets.keypoints import COCO17
-from features.errors import ConfigError, _FeatureMissing
+from features.errors import ConfigError
 from features.extract.boxes.backend import COLUMNS, DETECTOR, IMPORTED, MOTION
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import VideoInput, frames_per_block
 from features.extract.poses.backend import FramePoses, pose_rows
 from features.recipe import Context
+from features.validation import FeatureMissing
 
 # Crops are small, so a batch holds this many in place of each frame.
 CROPS_PER_FRAME = 4
@@ -95,7 +96,7 @@ def require_boxes(context: Context) -> BoxesRecipe:
     """Return the config's `boxes` recipe. Raises ConfigError if there is none."""
     boxes = context.recipes.get("boxes")
     if not isinstance(boxes, BoxesRecipe):
-        raise _FeatureMissing("the feature 'poses' needs 'boxes'")
+        raise FeatureMissing("the feature 'poses' needs 'boxes'")
     return boxes
 
 

@@ -6,7 +6,7 @@ from typing import Any, ClassVar
 import numpy as np
 
 from features.datasets.people import NO_TRACK_ID
-from features.errors import ConfigError, _FeatureMissing
+from features.errors import ConfigError
 from features.extract.boxes.backend import TYPICAL_BOXES_PER_FRAME
 from features.extract.feature import Extractor, FeatureRecipe, Machine, Progress, VideoInput
 from features.extract.poses.table import POSES, person_boxes, read_people, write_tracks
@@ -16,6 +16,7 @@ from features.extract.tracks.online import OnlineTrackerRecipe
 from features.recipe import Context, Recipe
 from features.registry import did_you_mean, find
 from features.store.artifact import Artifact, ArtifactWriter
+from features.validation import FeatureMissing
 
 BOXES = "boxes"
 TABLES = (POSES, BOXES)
@@ -118,5 +119,5 @@ def _tracked_recipe(of: str, context: Context) -> Recipe:
         )
     if of not in context.recipes:
         alternative = "set of: boxes" if of == "poses" and "boxes" in context.recipes else ""
-        raise _FeatureMissing(f"the feature 'tracks' needs {of!r}", alternative=alternative)
+        raise FeatureMissing(f"the feature 'tracks' needs {of!r}", alternative=alternative)
     return context.recipes[of]

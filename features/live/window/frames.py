@@ -39,7 +39,7 @@ class FrameBuffer:
         self._times += chunk.times[new].tolist()
         self._images.update(enumerate(chunk.pictures[new], self.count))
         self.count += len(chunk.times[new])
-        self.longest = max(self.longest, chunk._count)
+        self.longest = max(self.longest, chunk.count)
 
     def times(self, frames: range) -> np.ndarray:
         """Return the timestamps of some frames, float64 (frames,)."""

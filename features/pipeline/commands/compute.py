@@ -20,15 +20,7 @@ from features.datasets.discovery.file_types import is_video
 from features.datasets.discovery.videos import skipped_image_notes
 from features.datasets.folder.dataset import Folder
 from features.datasets.precomputed.boxes import with_frame_offsets
-from features.errors import (
-    ConfigError,
-    ConfigErrors,
-    SourceError,
-    StoreError,
-    Transient,
-    WeightsUnavailable,
-    _FeatureMissing,
-)
+from features.errors import ConfigError, ConfigErrors, SourceError, StoreError, Transient, WeightsUnavailable
 from features.extract.pretrained.on_demand import fetch_on_demand
 from features.extract.pretrained.weights import allow_missing_weights
 from features.extract.user_function import own_environment
@@ -55,7 +47,7 @@ from features.user_code.running.loader import reject_call_on_import
 from features.utils.process.interrupts import entering_safely, remembering_interrupts, unless_interrupted
 from features.utils.process.signal_errors import call_until_signal_error
 from features.utils.process.system import usable_cores
-from features.validation import require_known
+from features.validation import FeatureMissing, require_known
 from features.video.index import VideoIndex, describe_defects, describe_gaps
 
 # The config keys that affect features. The others concern models, reports or scheduling.
@@ -129,7 +121,7 @@ def _resolve(config: Config) -> Stages:
             return resolve(config, open_dataset(config).name)
     except ConfigError as error:
         for each in error.args if isinstance(error, ConfigErrors) else [error]:
-            if isinstance(each, _FeatureMissing):
+            if isinstance(each, FeatureMissing):
                 each.place = "as an argument of features.compute"
         raise error.with_traceback(None) from None
 

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 from features.datasets.base import Video, files_of
 from features.datasets.clip_formats.npy import CROP_COUNTS
-from features.evaluate import caveats as _caveats
 from features.evaluate.baselines.catalogue import BASELINES, smoothed_name
+from features.evaluate.caveats import unequal_shapes
 from features.evaluate.evaluation import Evaluation
 from features.evaluate.result_cache import ResultCache
 from features.extract.clips.table import FEATURES
@@ -46,7 +46,7 @@ def with_shape_caveats(run: Run, evaluation: Evaluation) -> Evaluation:
     caveats = {}
     for system, (names, used) in _inputs_of_systems(run).items():
         own = ({row: unequal[name][row] for row in used & unequal[name].keys()} for name in unequal.keys() & names)
-        caveats[system] = _caveats.unequal_shapes(len({row for shapes in own for row in _odd_rows(run, shapes)}))
+        caveats[system] = unequal_shapes(len({row for shapes in own for row in _odd_rows(run, shapes)}))
     rows = (
         replace(row, caveats=(*dict.fromkeys([*row.caveats, *caveats.get(row.system, ())]),)) for row in evaluation.rows
     )

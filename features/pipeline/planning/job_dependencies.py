@@ -21,7 +21,7 @@ class Dependencies:
                 if batch.part:
                     self._parts.setdefault((rule, batch.group), []).append((rule, batch.id))
                 else:
-                    self._by_group |= {(rule, group): batch for group in batch._groups}
+                    self._by_group |= {(rule, group): batch for group in batch.groups}
 
     def of(self, rule: str, batch: Batch) -> list[JobId]:
         """Return the direct dependencies of one job."""
@@ -45,7 +45,7 @@ class Dependencies:
         if rule == "evaluate":
             return [*self._batch_jobs("score"), *self._features(self._evaluated_features(), batch.input_groups)]
         if rule not in ("train", "score"):
-            return self._features(self._plan.reads[rule], batch._groups)
+            return self._features(self._plan.reads[rule], batch.groups)
         stage = self._plan.stages.model(batch.name)
         features = self._features(self._plan.stages.model_features(stage), batch.input_groups)
         steps = (

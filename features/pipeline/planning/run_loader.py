@@ -157,7 +157,7 @@ def open_batch_run(job: Job) -> Run:
         videos = replace(videos, listed=[whole[row] for row in members], problems=problems)
 
     batch = plan.batch(job.rule, job.batch)
-    return _run_from_plan(plan, videos, groups=batch._groups)
+    return _run_from_plan(plan, videos, groups=batch.groups)
 
 
 def _read_with_offsets(plan: Plan) -> RunVideos:
@@ -192,7 +192,7 @@ def _failures_in(plan: Plan, features: Sequence[str], groups: set[int] | None) -
     failures: dict[str, Mapping[str, str]] = {}
     for name in features:
         batches = [
-            batch for batch in plan.batches.get(name, ()) if groups is None or groups.intersection(batch._groups)
+            batch for batch in plan.batches.get(name, ()) if groups is None or groups.intersection(batch.groups)
         ]
         paths = [path for batch in batches if (path := plan.receipt(name, batch.id)).exists()]
         failed = [json.loads(path.read_bytes())["failed"] for path in paths]

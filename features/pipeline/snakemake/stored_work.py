@@ -30,7 +30,7 @@ def with_stored_work(plan: Plan, run: Run) -> Plan:
 def _stored_features(plan: Plan, run: Run) -> Iterator[tuple[str, Batch]]:
     """Yield each feature's stored batch. It stands for every group of videos in which the feature has no job."""
     stored = {"index": run.videos.known} | {name: run.present[name] for name in plan.stages.features}
-    due = {rule: {group for batch in plan.batches.get(rule, ()) for group in batch._groups} for rule in stored}
+    due = {rule: {group for batch in plan.batches.get(rule, ()) for group in batch.groups} for rule in stored}
     groups = {STORED_GROUP}.union(*due.values())
     for rule, present in stored.items():
         if videos := int(present.sum()):

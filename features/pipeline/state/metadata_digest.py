@@ -21,7 +21,7 @@ def metadata_digest(videos: RunVideos, frames_digest: str, dataset_of: Callable[
             labels = _label_bytes(dataset_of(video), video.id, frames)
             # The digests in stored manifests lack these fields. The source's digest covers `entry`.
             recording = video.recording and {
-                key: value for key, value in vars(video.recording).items() if key not in ("entry", "_spare_frames")
+                key: value for key, value in vars(video.recording).items() if key not in ("entry", "spare_frames")
             }
             row = (video.id, source, video.split, video.annotation, recording, len(labels))
             hasher.update(json.dumps(row, default=vars).encode() + labels)

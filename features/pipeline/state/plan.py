@@ -74,7 +74,7 @@ class Batch:
     weights_size: int = 0
 
     @property
-    def _groups(self) -> Sequence[int]:
+    def groups(self) -> Sequence[int]:
         """The groups that hold the videos of a feature's batch."""
         return self.input_groups or [self.group]
 

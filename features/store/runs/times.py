@@ -37,14 +37,14 @@ def with_recorded_time(manifest: Manifest, resolved_store: Path) -> Manifest:
     """Like `with_run_time`, for a caller that resolves the store's path once for many manifests."""
     record = manifest.path / _record_path(resolved_store, manifest.name)
     try:
-        return replace(manifest, _idle_time=float(record.read_bytes())) if record.is_file() else manifest
+        return replace(manifest, idle_time=float(record.read_bytes())) if record.is_file() else manifest
     except (OSError, ValueError):
         return manifest
 
 
 def run_time(manifest: Manifest) -> float:
     """Return the Unix time of a manifest's last run."""
-    return max(manifest.time, manifest._idle_time)
+    return max(manifest.time, manifest.idle_time)
 
 
 def latest_first(manifests: Iterable[Manifest]) -> list[Manifest]:

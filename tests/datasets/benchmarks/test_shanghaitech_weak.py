@@ -87,7 +87,7 @@ def test_length_without_frames_comes_from_masks_lists_or_clip_count(tree: Path) 
 
 
 def test_only_a_mask_rules_out_further_frames(tree: Path) -> None:
-    assert [video.recording._spare_frames for video in open_dataset(tree).videos()] == [0, 32, 0, 32]
+    assert [video.recording.spare_frames for video in open_dataset(tree).videos()] == [0, 32, 0, 32]
 
 
 def test_clip_features_are_not_taken_for_poses(tree: Path) -> None:

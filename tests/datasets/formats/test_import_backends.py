@@ -168,7 +168,7 @@ def with_poses_until(folder: Path, last: int, spare_frames: int) -> PrecomputedV
     """Return a recording of five frames."""
     frames = np.arange(last + 1)
     people = make_people(frames, np.ones_like(frames), np.full((len(frames), 17, 3), 9.0), np.ones(len(frames)))
-    recording = Recording(5, 480, 856, 25.0, _spare_frames=spare_frames)
+    recording = Recording(5, 480, 856, 25.0, spare_frames=spare_frames)
     return PrecomputedVideo(write_precomputed(folder, people), reader="none", recording=recording)
 
 

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from features.evaluate import caveats as _caveats
+from features.evaluate.caveats import merge, unscored_frames, unscored_per_video
 from features.evaluate.evaluation import Evaluation, ResultRow
 from features.models.scores import UNSCORED_FRAMES
 
@@ -26,14 +26,14 @@ def with_unscored_frames(
     for found in filter(None, map(_NOTE.fullmatch, evaluation.notes)):
         most = int(found[2].replace(",", ""))
         if _are_many([min(most, length - 1) for length in lengths], lengths):
-            caveats.setdefault(found[1], []).append(_caveats.unscored_per_video(most))
+            caveats.setdefault(found[1], []).append(unscored_per_video(most))
     for label, by_video in statistics.get(UNSCORED_FRAMES, {}).items():
         counts = [by_video.get(video, 0) for video in evaluation.videos]
-        caveats[label] = [_caveats.unscored_frames(sum(counts), sum(lengths))] if _are_many(counts, lengths) else []
+        caveats[label] = [unscored_frames(sum(counts), sum(lengths))] if _are_many(counts, lengths) else []
 
     def marked(row: ResultRow) -> ResultRow:
         labels = (row.system, *members.get(row.system, {}).values())
-        return replace(row, caveats=_caveats.merge([row.caveats, *(caveats.get(label, ()) for label in labels)]))
+        return replace(row, caveats=merge([row.caveats, *(caveats.get(label, ()) for label in labels)]))
 
     return replace(evaluation, rows=tuple(map(marked, evaluation.rows))) if caveats else evaluation
 
