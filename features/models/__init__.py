@@ -6,7 +6,7 @@ Start with `base`: a recipe declares a model's inputs, and a `Model` trains and 
 - With a label per video: `arnet`, `rtfm`. With frame labels or masks: `lad`, `gru`, `cells`.
 - `imported` stores the scores of another program.
 - Around other models: `folds` cross-validates one, `fusion` sums the scores of several, and `user_model` runs the
-  user's own class.
+  user's own class. `isolation` gives each fold of such code its own process.
 - Training: `training` is the resumable loop, with `networks`, `bags`, `batches`, `progress` and `history`.
 - Scoring: `scores` writes the artifact, with `clip_scoring`, `cell_regions`, `smoothing`, and `events` for alarms.
 """

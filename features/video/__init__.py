@@ -21,5 +21,6 @@ The packages:
 - `image_folders`: which files of a folder are frames, their order and their rate.
 - `raw_streams`: the rate of a stream without a container.
 - `scan_cache`: the files behind `scan`, and whether an entry still holds.
-- `live`: the steps of a `live.stream`, from a camera's packets to timed frames.
+- `regions`: the parts of a frame that are excluded from scoring.
+- `live`: from a camera's packets to timed frames.
 """

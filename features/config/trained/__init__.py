@@ -1,1 +1,5 @@
-"""The config key `learned`: finding an earlier run's models, and loading their recipes."""
+"""The models of an earlier run, for the config key `learned` and for `features score` and `watch`.
+
+`lookup` finds their manifests, and `loading` restores their recipes. `footage` compares new videos with the training
+videos, `programs` covers the external programs in a recipe, and `notices` has the warnings.
+"""

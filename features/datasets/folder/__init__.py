@@ -1,1 +1,7 @@
-"""The parts of the `folder` dataset: its options, files, split, frame labels and notes."""
+"""The `folder` dataset: the user's own videos. Start with `dataset`.
+
+- Its videos: `files`, `duplicates`, `split`; `video_names` resolves the names in the user's tables.
+- Their labels: `frame_labels` matches files to videos, with `intervals_file` and `label_archives`.
+- Tables of ranges: `range_table`, `range_label_column`, `range_labels`, `misplaced_tables`.
+- Its `options`, and the `notes` that a run prints.
+"""

@@ -191,9 +191,7 @@ def _run_from_plan(plan: Plan, videos: RunVideos, groups: Sequence[int] | None) 
 def _failures_in(plan: Plan, features: Sequence[str], groups: set[int] | None) -> dict[str, Mapping[str, str]]:
     failures: dict[str, Mapping[str, str]] = {}
     for name in features:
-        batches = [
-            batch for batch in plan.batches.get(name, ()) if groups is None or groups.intersection(batch.groups)
-        ]
+        batches = [batch for batch in plan.batches.get(name, ()) if groups is None or groups.intersection(batch.groups)]
         paths = [path for batch in batches if (path := plan.receipt(name, batch.id)).exists()]
         failed = [json.loads(path.read_bytes())["failed"] for path in paths]
         failures[name] = {video: reason for one in failed for video, reason in one.items()}

@@ -1,1 +1,1 @@
-"""A run's events and outages: their complete list, their headline, and their files."""
+"""A run's events and outages. Their complete `table` gives the page's cards, the `alarm_status` and the `files`."""

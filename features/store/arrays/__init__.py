@@ -1,1 +1,5 @@
-"""An artifact's arrays and tables: their specifications, their checks, and the ways to read them."""
+"""An artifact's arrays and tables.
+
+`specs` declares them, and `invariants` checks their values. `lazy` and `table` read them; `excerpt` limits that to a
+range of frames, and `unpacked` caches them as `.npy` files.
+"""

@@ -1,1 +1,5 @@
-"""What garbage collection must keep: `references` are those of manifests, and `active_runs` need more."""
+"""Garbage collection. Start with `collection`, which finds and deletes what nothing uses.
+
+`references` reads what the manifests use, `versions` finds the replaced ones, and `active_runs` protects running work.
+`keepers` explains why the rest stays.
+"""

@@ -2,6 +2,5 @@
 
 `names` names a run by its config and overrides, `data` compares what runs read, and `trials` tells a config's own run
 from the others, which it finds in an `index`. `moves` drops those whose folder is gone, and `repeats` those that
-have run again under another manifest. `own` combines these into each file's own run, and
-`features.store.runs.times` orders them.
+have run again under another manifest. `own` combines these into each file's own run, and `times` orders them.
 """

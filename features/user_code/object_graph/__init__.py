@@ -1,1 +1,1 @@
-"""Storing what the user's `fit` has changed, as data."""
+"""Storing what the user's `fit` has changed, as data: `difference` encodes the `nodes`, and `patch` restores them."""

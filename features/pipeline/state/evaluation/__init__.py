@@ -1,1 +1,1 @@
-"""What a run's evaluation covers, and its key."""
+"""A run's evaluation. Its `key` covers its `scope`, the `baseline_footage` and the `caveats`."""
