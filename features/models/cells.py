@@ -183,8 +183,8 @@ def predict_cells(
     splits = feature.astype(np.int64), limit, left.astype(np.int64), right.astype(np.int64)
     for first, foreground, samples in iter_chunks(cells, by_place):
         logits = np.full(len(samples), start)
-        for manifest in roots:
-            logits += value[_leaves(samples, int(manifest), leaf.astype(bool), *splits)]
+        for root in roots:
+            logits += value[_leaves(samples, int(root), leaf.astype(bool), *splits)]
         with np.errstate(over="ignore"):  # the probability is then 0
             scores[first : first + len(foreground)][foreground] = 1 / (1 + np.exp(-logits))
     return scores

@@ -128,8 +128,8 @@ def _imported_files(path: Path, tree: ast.Module) -> Iterator[Path]:
 def _module_files(name: str, folder: Path | None = None) -> list[Path]:
     """Return the source files that importing a module would run, outermost package first, without importing it."""
     parts = name.split(".")
-    for manifest in [folder] if folder else _import_roots(parts[0]):
-        stems = [manifest.joinpath(*parts[: depth + 1]) for depth in range(len(parts))]
+    for root in [folder] if folder else _import_roots(parts[0]):
+        stems = [root.joinpath(*parts[: depth + 1]) for depth in range(len(parts))]
         candidates = [file for stem in stems for file in (stem / "__init__.py", Path(f"{stem}.py"))]
         if files := [file for file in candidates if file.is_file()]:
             return files

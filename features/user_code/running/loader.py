@@ -71,9 +71,7 @@ class ProgramLoader:
     def _reject_unknown(self, name: str, file: Path) -> None:
         """Raise unless a library chose the module, as from its cache. That is treated like any file that it opens."""
         top, program = name.partition(".")[0], self.program
-        beside = any(
-            file.is_relative_to(manifest / top) or file == manifest / f"{top}.py" for manifest in program.roots
-        )
+        beside = any(file.is_relative_to(root / top) or file == root / f"{top}.py" for root in program.roots)
         if planned := program.modules.get(name):
             problem = f"imports {name} from {file}, but the key covers {planned.path}"
         elif beside or top in self._tops or top in program.foreign:
