@@ -184,7 +184,7 @@ def _find_train_list(folders: Sequence[Path]) -> Path | None:
 
 
 def official_folder(entry: WeakEntry) -> str:
-    """Return a video's folder in the authors' archives, such as `Abuse` or `Testing_Normal_Videos_Anomaly`."""
+    """Return a video's folder in the authors' archives, up to case: `Abuse`, `testing_Normal_Videos_Anomaly`."""
     normal = entry.name.startswith(NORMAL_NAME)
     return f"{entry.split}ing_Normal_Videos_Anomaly" if normal else re.split("[0-9]", entry.name)[0]
 

@@ -225,5 +225,5 @@ def peaks_or_plateaus(smoothed: np.ndarray, fps: float, level: Callable[[], floa
 
 
 def is_mostly_at_maximum(smoothed: np.ndarray) -> bool:
-    """Return whether half or more of a video's scores (frames,) equal their maximum, so that no peak stands out."""
+    """Return whether over half of a video's scores (frames,) equal their maximum, so that no peak stands out."""
     return bool(len(smoothed) and smoothed.max() <= np.median(smoothed))

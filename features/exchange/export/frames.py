@@ -78,7 +78,7 @@ def decodable_frames(scans: ScanCache | None, video: Video, source: str | None =
 
 
 def load_video_index(scans: ScanCache | None, video: Video, source: str | None) -> VideoIndex:
-    """Return the index that belongs to the stored digest `source`, if any does. Decodes only if `scans` lacks it."""
+    """Return the index of the stored digest `source`, or else the current one. Decodes only if `scans` lacks it."""
     if scans and source and (index := scans.index_by_digest(source)):
         return index
     index = cached_index(scans, video) if scans else None

@@ -317,7 +317,7 @@ def ranked_families(evaluation: Evaluation, models: Sequence[ModelInfo]) -> list
 
 
 def rank_key(row: ResultRow) -> tuple[bool, float]:
-    """Return a sort key that puts the best row first, and those that have seen the test labels last."""
+    """Return a sort key that puts the best row first, and those with a caveat on unfair conditions last."""
     return _saw_test_labels(row), ranking_key(row)
 
 

@@ -39,7 +39,7 @@ class VideoFile(io.FileIO):
             raise self._failure(error) from None
 
     def read(self, size: int | None = -1, /) -> bytes:
-        """Return up to `size` bytes. Raises Transient for a system error, and returns none from then on."""
+        """Return up to `size` bytes. Raises Transient for a system error, and returns no bytes from then on."""
         if self._has_failed:
             return b""
         try:
