@@ -1,6 +1,7 @@
 """The index of precomputed files gives the matches of release 0.13.0, which compared each video with every namesake."""
 
 import random
+import re
 import subprocess
 from pathlib import Path
 from types import ModuleType
@@ -28,7 +29,7 @@ def released():
     except (OSError, subprocess.CalledProcessError):
         pytest.skip("release 0.13.0 is not in the Git history")
     module = ModuleType("released_matching")
-    exec(source, vars(module))
+    exec(re.sub(rb"(?m)(^from features[\w.]*\.)_", rb"\1", source), vars(module))  # its helpers had underscores
     return module.PrecomputedFiles
 
 
