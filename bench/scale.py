@@ -7,10 +7,10 @@ lengths  UCF-Crime's 1,900 names and lengths with tiny features, from the import
 growth   the same run with 19,000 videos of those lengths against 1,900
 clips    importing 1 GB of ten-crop features, and reading random clips through `Windows`
 idle     a run with nothing to do, against importing the libraries
-chain    the host's time for the features of `chain` with networks that cost nothing, against an earlier revision, and
-         their forecast against their stored size
+chain    the host's time for the features of `chain` with networks that cost nothing, and their forecast against their
+         stored size
 
-Needs external data (docs/development/testing.md), 3 GB of temporary disk space and the Git history. Writes
+Needs external data (docs/development/testing.md) and 3 GB of temporary disk space. Writes
 bench/results/scale.json, unless --only is given.
 """
 

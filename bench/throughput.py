@@ -1,8 +1,8 @@
-"""How well one video feeds a GPU, before and after: `python -m bench.throughput [--only CASE...] [--before REVISION]`.
+"""How well one video feeds a GPU: `python -m bench.throughput [--only CASE...]`.
 
 No GPU runs. Real extraction jobs with four threads call a mock, which sleeps longer than the host needs per frame and
-replays the outputs of RAFT-small or YOLOX-nano. Each case runs with the package of both revisions in turn, and fails if
-their keys or digests differ. Linux only. `idle` and `wall` need an idle machine, so each case records the load.
+replays the outputs of RAFT-small or YOLOX-nano. Linux only. `idle` and `wall` need an idle machine, so each case
+records the load.
 
 idle            the fraction of the job's CPU time, without its decoder processes, during which the mock had no work
 wall idle       the fraction of the job's elapsed time during which the mock had no work
@@ -10,7 +10,7 @@ wall ms         elapsed time per frame, which includes the mock's
 peak MB         resident memory of the job and its decoders, without a network or a CUDA context
 job / decoding  CPU time of a job with one thread and a free network, relative to PyAV's decoding; the median of five
 
-Needs external data (docs/development/testing.md) and the Git history. Writes bench/results/throughput.json.
+Needs external data (docs/development/testing.md). Writes bench/results/throughput.json.
 """
 
 import argparse
@@ -28,10 +28,9 @@ import psutil
 from bench.commands import PROJECT, python_cpu_seconds
 from bench.feeding import transcode
 from bench.support.machine import RESULTS, _processor, restart_with_huge_pages, save, shared
-from bench.support.scale_chain import FEATURES, check_out, record
+from bench.support.scale_chain import FEATURES, record
 from features.video.decoder import stop_idle_decoders
 
-BEFORE = "85376b77"  # version 0.4.0
 SOURCES = {
     "480p.mp4": ("shanghaitech_clip", "01_0014.mp4"),
     "240p.mp4": ("ucf_crime", "videos", "arrest01.mp4"),
@@ -89,11 +88,12 @@ def write_inputs(sources: dict[str, Path], folder: Path) -> None:
         repeat_video(folder / name, times)
 
 
-def run_case(case: str, code: Path, folder: Path) -> dict[str, Any]:
-    """Run a case in a new process with a checkout's package, and sample its memory."""
+def run_case(case: str, folder: Path) -> dict[str, float]:
+    """Run a case in a new process, and sample its memory."""
     function, arguments = CASES[case]
     command = ("-m", "bench.support.throughput_cases", function, json.dumps(arguments))
-    variables, peak = {"PYTHONPATH": f"{code}:{PROJECT}", "OMP_NUM_THREADS": "1"}, 0
+    variables = {"PYTHONPATH": str(PROJECT), "OMP_NUM_THREADS": "1"}
+    peak = 0
     with ThreadPoolExecutor(1) as thread:
         running = thread.submit(python_cpu_seconds, folder, None, *command, **variables)
         while wait([running], 0.2).not_done:
@@ -101,19 +101,6 @@ def run_case(case: str, code: Path, folder: Path) -> dict[str, Any]:
                 peak = max(peak, sum(each.memory_info().rss for each in psutil.Process().children(recursive=True)))
         running.result()
     return json.loads((folder / "result.json").read_text()) | {"peak MB": peak / 1e6}
-
-
-def compare(case: str, former: Path, folder: Path) -> dict[str, dict[str, float]]:
-    """Print and return each measurement of a case before and after. Exits if a result has changed."""
-    before, after = (run_case(case, code, folder) for code in (former, PROJECT))
-    rows = {}
-    for name in before:
-        if not name.endswith("digest"):
-            rows[name] = {"before": round(before[name], 3), "after": round(after[name], 3)}
-            print(f"{case:18} {name:24} before {before[name]:9.2f}  after {after[name]:9.2f}", flush=True)
-        elif before[name] != after[name]:
-            raise SystemExit(f"{case}: {name} differs between the revisions")
-    return rows
 
 
 def save_case(case: str, result: dict[str, Any]) -> None:
@@ -130,21 +117,18 @@ def main() -> None:
     parser.add_argument(
         "--only", nargs="+", choices=CASES, help="run only these, and keep the saved results of the others"
     )
-    parser.add_argument("--before", default=BEFORE, help="compare with this Git revision")
     args = parser.parse_args()
     sources = {name: shared("data", *parts) for name, parts in SOURCES.items()}
     restart_with_huge_pages()
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        former = check_out(args.before, folder / "former")
         write_inputs(sources, folder)
         for case in args.only or CASES:
-            rows = compare(case, former, folder)
-            machine = {
-                "processor": _processor(),
-                "load": round(os.getloadavg()[0], 1),
-            }  # cases may run on different ones
-            save_case(case, {"before": args.before, **rows, **machine})
+            rows = {label: round(value, 3) for label, value in run_case(case, folder).items()}
+            for label, value in rows.items():
+                print(f"{case:18} {label:24} {value:9.2f}", flush=True)
+            # Cases may run on different machines.
+            save_case(case, {**rows, "processor": _processor(), "load": round(os.getloadavg()[0], 1)})
 
 
 if __name__ == "__main__":

@@ -1,19 +1,16 @@
 """The features of `chain` with networks that cost nothing, for `bench.scale`: the host's time and the stored bytes.
 
 The video repeats a few consecutive frames of real footage. RAFT-small and YOLOX-nano process those once, and mocks
-replay their outputs in the shapes of the chain's networks. This module also runs with the package of another revision.
+replay their outputs in the shapes of the chain's networks.
 """
 
 import json
 import sys
-import tarfile
 import tempfile
 from collections.abc import Callable, Sequence
-from io import BytesIO
 from itertools import count, islice
 from pathlib import Path
 from statistics import median
-from subprocess import run
 from types import SimpleNamespace
 from typing import Any
 from unittest.mock import patch
@@ -32,7 +29,6 @@ from features.extract.feature import Machine
 from features.extract.flow.backend import PairBackend, flow_geometry
 from features.pipeline.steps.extraction.video import Extraction
 
-BASELINE = "f2814bc6"
 SOURCES = {
     "480p": ("shanghaitech_video_01_002", "01_002.avi"),
     "240p, few people": ("ucf_crime", "videos", "arrest.mp4"),
@@ -138,7 +134,7 @@ def load_mock(recipe: Any, recorded: dict[str, np.ndarray]) -> Any:
 
 
 def extract_all(folder: Path) -> dict[str, dict[str, Any]]:
-    """Compute each feature into an empty store. Return its CPU ms and bytes per frame, and its content digest."""
+    """Compute each feature into an empty store. Return its CPU ms and bytes per frame."""
     from bench.feeding import cpu_seconds
 
     results, recorded = {}, dict(np.load(folder / "outputs.npz"))
@@ -152,51 +148,34 @@ def extract_all(folder: Path) -> dict[str, dict[str, Any]]:
             start = cpu_seconds()
             extraction.write(video, index, store)
             seconds, key = cpu_seconds() - start, stages.keys(index.digest, {}, index.rate)[name]
-            with store.open(name, key) as artifact:
-                results[name] = {
-                    "ms": 1000 * seconds / FRAMES,
-                    "bytes": store.size(name, key) / FRAMES,
-                    "forecast": recipe.estimated_bytes(FRAMES, index.height, index.width) / FRAMES,
-                    "digest": artifact.meta["digest"],
-                }
+            results[name] = {
+                "ms": 1000 * seconds / FRAMES,
+                "bytes": store.size(name, key) / FRAMES,
+                "forecast": recipe.estimated_bytes(FRAMES, index.height, index.width) / FRAMES,
+            }
     return results
 
 
-def extract_with(code: Path, folder: Path) -> dict[str, dict[str, Any]]:
-    """Run `extract_all` in a new process with a checkout's package."""
-    variables = {"PYTHONPATH": f"{code}:{PROJECT}", "OMP_NUM_THREADS": "1"}
+def extract_in_subprocess(folder: Path) -> dict[str, dict[str, Any]]:
+    """Run `extract_all` in a new process, on one thread."""
+    variables = {"PYTHONPATH": str(PROJECT), "OMP_NUM_THREADS": "1"}
     python_cpu_seconds(folder, None, "-m", "bench.support.scale_chain", str(folder), **variables)
     return json.loads((folder / "result.json").read_text())
 
 
-def check_out(revision: str, folder: Path) -> Path:
-    """Extract the package of a revision from the Git history."""
-    archive = run(["git", "-C", PROJECT, "archive", revision, "features"], capture_output=True, check=False)
-    if archive.returncode:
-        raise SystemExit(f"cannot read the revision {revision} from Git; run this in a clone with its whole history")
-    with tarfile.open(fileobj=BytesIO(archive.stdout)) as files:
-        files.extractall(folder, filter="data")
-    return folder
-
-
 def measure_chain(folder: Path, rounds: int = 5) -> dict[str, Results]:
-    """Compare the host's time at 480p with that of `BASELINE`, and the forecast with the stored size."""
-    former, results, ratios = check_out(BASELINE, folder / "former"), {}, {}
+    """Measure the host's time at 480p, and compare the forecast with the stored size."""
+    results = {}
+    ratios = {}
     for name, parts in SOURCES.items():
         (folder / name).mkdir()
         record(shared("data", *parts), folder / name)
-        stored = extract_with(PROJECT, folder / name)
+        stored = extract_in_subprocess(folder / name)
         sizes = results[f"chain at {name}, bytes per frame"] = {kind: row["bytes"] for kind, row in stored.items()}
         forecast = sum(row["forecast"] for row in stored.values())
         ratios[f"forecast / actual size of chain, {name}"] = forecast / sum(sizes.values())
-    runs = [[extract_with(code, folder / "480p") for code in (former, PROJECT)] for _ in range(rounds)]
-    if changed := [kind for kind in FEATURES if len({each[kind]["digest"] for pair in runs for each in pair}) > 1]:
-        raise SystemExit(f"the stored values of {', '.join(changed)} differ from those of {BASELINE}")
-    before, now = (
-        {kind: median(each[kind]["ms"] for each in side) for kind in FEATURES} for side in zip(*runs, strict=True)
-    )
-    results |= {f"chain at 480p, CPU ms per frame, {BASELINE}": before, "chain at 480p, CPU ms per frame": now}
-    ratios[f"host time of chain / {BASELINE}"] = sum(now.values()) / sum(before.values())
+    runs = [extract_in_subprocess(folder / "480p") for _ in range(rounds)]
+    results["chain at 480p, CPU ms per frame"] = {kind: median(run[kind]["ms"] for run in runs) for kind in FEATURES}
     return {**results, "ratios": ratios}
 
 

@@ -1,4 +1,4 @@
-"""The measurements of `bench.throughput`. Each runs in a new process, also with the package of another revision."""
+"""The measurements of `bench.throughput`. Each runs in a new process."""
 
 import json
 import sys
@@ -7,7 +7,6 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext
 from dataclasses import replace
-from hashlib import sha256
 from pathlib import Path
 from statistics import median
 from threading import Lock
@@ -74,7 +73,7 @@ class MockGpu:
 
 
 class MockRaft(scale_chain.ReplayedRaft):
-    """Replays a field that depends on the pixels, so that equal digests mean equal frames."""
+    """Replays a field that depends on the pixels, and so not on the order in which threads call."""
 
     def __init__(self, recipe: Any, fields: np.ndarray, gpu: MockGpu) -> None:
         super().__init__(recipe, fields)
@@ -130,10 +129,7 @@ def run_job(job: Job, gpu: MockGpu) -> Result:
     result: Result = {"wall ms": to_ms * elapsed, "CPU ms": to_ms * cpu}
     if gpu.seconds and gpu.own:
         result["idle"] = 1 - gpu.hidden / host
-    if job.plan.batch(job.rule, job.batch).part:
-        return result
-    with batch.work.store.open(job.rule, batch.run.keys[job.rule][0]) as artifact:
-        return result | {"digest": [artifact.key, artifact.meta["digest"]]}
+    return result
 
 
 def jobs(video: str, chosen: Result, seconds: dict[str, float], threads: int = 4, segment: int = 0) -> Result:
@@ -190,11 +186,8 @@ def time_own_function(job: ExtractionJob, gpu: MockGpu) -> Result:
     start = time.perf_counter()
     with patch.object(torch.cuda, "device", nullcontext):
         process_videos([video.id for video in job.run.videos], job.work_on, job.reject, job.workers)
-    elapsed, digests = time.perf_counter() - start, []
-    for key in job.run.keys["clips"]:
-        with job.work.store.open("clips", key) as artifact:
-            digests.append([artifact.key, artifact.meta["digest"]])
-    return {"wall idle": 1 - gpu.busy / elapsed, "wall ms": 1000 * elapsed / job.receipt.frames, "digest": digests}
+    elapsed = time.perf_counter() - start
+    return {"wall idle": 1 - gpu.busy / elapsed, "wall ms": 1000 * elapsed / job.receipt.frames}
 
 
 def decoding_ms(video: str) -> float:
@@ -212,7 +205,7 @@ def vadclip(video: str) -> Result:
     for _ in range(ROUNDS):
         job = jobs(video, {"clips": {"preset": "vadclip", "weights": "random"}}, {"clips": 0}, threads=1)
         ratios.append(job["clips, CPU ms"] / decoding_ms(video))
-    return {"job / decoding": median(ratios), "digest": job["clips, digest"]}
+    return {"job / decoding": median(ratios)}
 
 
 def jpeg_windows(video: str) -> Result:
@@ -228,7 +221,7 @@ def jpeg_windows(video: str) -> Result:
             frames.rows(start, start + WINDOW)
         read = psutil.Process().io_counters().read_chars - before
         needed, size = (offsets[starts + WINDOW] - offsets[starts]).sum(), Path(stored.address).stat().st_size
-        return {"bytes read / needed": read / needed, "stored MB": size / 1e6, "digest": stored.meta["digest"]}
+        return {"bytes read / needed": read / needed, "stored MB": size / 1e6}
 
 
 def lad_input(video: str) -> Result:
@@ -243,9 +236,9 @@ def lad_input(video: str) -> Result:
         for _ in range(ROUNDS):
             start = time.process_time()
             stream.take(numbers, np.empty(0))
-            stream.clip(numbers, 0, clip := stream.empty(1, len(numbers))[0])
+            stream.clip(numbers, 0, stream.empty(1, len(numbers))[0])
             times.append(1000 * (time.process_time() - start) / len(numbers))
-    return {"CPU ms": median(times), "digest": sha256(clip.tobytes()).hexdigest()}
+    return {"CPU ms": median(times)}
 
 
 if __name__ == "__main__":
