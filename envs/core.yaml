@@ -4,104 +4,104 @@
 # this up for Snakemake. To create the environment manually: PIP_NO_DEPS=1 conda env create -f FILE
 channels: [conda-forge]
 dependencies:
-  - python =3.11
+  - python =3.14
   - pip
   - pip:
       - annotated-doc==0.0.7
-      - annotated-types==0.8.0
-      - anyio==4.16.0 ; sys_platform != 'emscripten'
+      - annotated-types==0.9.0
+      - anyio==4.17.0 ; sys_platform != 'emscripten'
       - argparse-dataclass==2.0.0
-      - attrs==26.1.0
-      - av==18.1.0
-      - certifi==2026.10.18
-      - charset-normalizer==3.5.2
+      - attrs==26.2.0
+      - av==19.1.0
+      - certifi==2026.10.19.post1
+      - charset-normalizer==3.5.3
       - click==8.5.1
-      - cloudpickle==3.1.2
+      - cloudpickle==3.1.3
       - colorama==0.4.6 ; sys_platform == 'win32'
       - conda-inject==1.3.2
-      - configargparse==1.9.0
+      - configargparse==1.10.2
       - connection-pool==0.0.3
-      - contourpy==1.3.3 ; python_full_version < '3.12'
-      - contourpy==1.4.0 ; python_full_version >= '3.12'
+      - contourpy==1.4.0
       - cycler==0.12.1
       - defusedxml==0.7.1
       - docutils==0.22.4
       - donfig==0.8.1.post1
       - dpath==2.2.0
-      - fastjsonschema==2.22.3
-      - filelock==4.2.11
-      - fonttools==4.68.0
-      - fsspec==2026.9.0
+      - fastjsonschema==2.23.0
+      - filelock==4.7.0
+      - fonttools==4.69.1
+      - fsspec==2027.1.0
       - ftfy==6.3.1
       - gitdb==4.0.12
-      - gitpython==3.2.1
-      - google-crc32c==1.9.0
+      - gitpython==3.3.4
+      - google-crc32c==1.9.1
       - greenlet==3.5.6 ; platform_machine == 'AMD64' or platform_machine == 'WIN32' or platform_machine == 'aarch64' or platform_machine == 'amd64' or platform_machine == 'ppc64le' or platform_machine == 'win32' or platform_machine == 'x86_64'
       - h11==0.16.0 ; sys_platform != 'emscripten'
       - h5py==3.16.0
-      - hf-xet==1.8.0 ; platform_machine == 'AMD64' or platform_machine == 'ARM64' or platform_machine == 'aarch64' or platform_machine == 'amd64' or platform_machine == 'arm64' or platform_machine == 'x86_64'
-      - httpcore2==2.16.2 ; sys_platform != 'emscripten'
-      - httpx2==2.16.2
-      - httpx2-jsfetch==1.0 ; python_full_version >= '3.12' and sys_platform == 'emscripten'
-      - huggingface-hub==2.4.0
-      - humanfriendly==10.0
-      - idna==3.20
+      - hf-xet==1.9.0 ; platform_machine == 'AMD64' or platform_machine == 'ARM64' or platform_machine == 'aarch64' or platform_machine == 'amd64' or platform_machine == 'arm64' or platform_machine == 'x86_64'
+      - httpcore2==2.19.0 ; sys_platform != 'emscripten'
+      - httpx2==2.19.0
+      - httpx2-jsfetch==1.0 ; sys_platform == 'emscripten'
+      - huggingface-hub==2.10.0
+      - humanfriendly==10.1
+      - idna==3.22
       - immutables==0.21
       - jinja2==3.1.6
       - joblib==1.6.0
       - jsonschema==4.26.0
       - jsonschema-specifications==2025.9.1
       - jupyter-core==5.9.1
-      - kernels==0.19.3
+      - kernels==0.19.4
       - kiwisolver==1.5.1
       - llvmlite==0.50.0
-      - markdown-it-py==4.3.0
+      - markdown-it-py==4.4.0
       - markupsafe==3.0.4
       - matplotlib==3.11.2
       - mdurl==0.1.2
-      - ml-dtypes==0.6.0
+      - ml-dtypes==0.7.0
       - mpmath==1.3.0
-      - narwhals==2.28.0
+      - msgspec==0.23.0
+      - narwhals==2.31.0
       - nbformat==5.11.1
-      - networkx==3.6.1
+      - networkx==3.7
       - numba==0.68.1
-      - numcodecs==0.16.6
-      - numpy==2.4.6
-      - onnx==1.23.2
-      - open-clip-torch==3.3.0
-      - opencv-contrib-python-headless==5.0.0.93
+      - numcodecs==0.18.0
+      - numpy==2.5.5
+      - onnx==1.24.0
+      - open-clip-torch==4.3.0
+      - opencv-contrib-python-headless==5.1.0.95
       - packaging==25.0
       - pandas==3.1.2
       - pcodec==1.1.0
-      - pillow==13.0.0
-      - platformdirs==4.14.5
-      - protobuf==7.36.2
+      - pillow==13.1.0
+      - platformdirs==4.16.0
+      - protobuf==7.37.1
       - psutil==7.2.2
       - pulp==3.3.2
-      - pydantic==2.14.3
-      - pydantic-core==2.50.4
-      - pydeprecate==0.13.0
-      - pygments==2.21.0
-      - pyparsing==3.3.3
-      - pyreadline3==3.5.6 ; sys_platform == 'win32'
-      - python-calamine==0.11.0
+      - pydantic==2.14.4
+      - pydantic-core==2.50.5
+      - pydeprecate==0.16.0
+      - pygments==2.21.1
+      - pyparsing==3.3.4
+      - pyreadline3==3.6.1 ; sys_platform == 'win32'
+      - python-calamine==0.12.0
       - python-dateutil==4.0.0
-      - pyyaml==6.0.3
+      - pyyaml==6.0.5
       - referencing==0.37.0
-      - regex==2026.11.15
+      - regex==2027.1.8
       - requests==2.34.2
       - rfc8785==0.1.4
       - rich==15.0.0
-      - rpds-py==2026.9.1
+      - rpds-py==2026.12.2
       - safetensors==0.8.0
-      - scikit-learn==1.9.1
-      - scipy==1.17.1
+      - scikit-learn==1.10.0
+      - scipy==1.18.1
       - sentencepiece==0.2.3
-      - setuptools==80.10.2
+      - setuptools==84.2.1
       - shellingham==1.5.4
       - smart-open==7.7.1
       - smmap==5.0.3
-      - snakemake==9.27.1
+      - snakemake==9.27.2
       - snakemake-executor-plugin-cluster-generic==1.0.9
       - snakemake-executor-plugin-slurm==2.8.0
       - snakemake-executor-plugin-slurm-jobstep==0.6.1
@@ -111,29 +111,30 @@ dependencies:
       - snakemake-interface-report-plugins==1.3.0
       - snakemake-interface-scheduler-plugins==2.0.2
       - snakemake-interface-storage-plugins==4.4.1
-      - sqlalchemy==2.0.58
+      - sqlalchemy==2.0.59
       - sqlmodel==0.0.37
-      - supervision==0.31.2
+      - supervision==0.34.5
       - sympy==1.14.0
       - tabulate==0.10.0
-      - tenacity==9.2.1
+      - tenacity==9.3.0
       - threadpoolctl==3.8.0
       - throttler==1.2.3
-      - timm==1.0.31
+      - tiktoken==0.14.0
+      - timm==1.1.0
       - tokenizers==0.23.3
       - tomlkit==0.15.3
-      - tqdm==4.70.1
+      - tqdm==4.70.2
       - trackers==2.6.1
       - traitlets==5.16.1
       - transformers==5.27.1
       - truststore==0.10.5 ; sys_platform != 'emscripten'
-      - typer==0.29.5
+      - typer==0.37.1
       - typing-extensions==4.16.0
       - typing-inspection==0.4.5
       - tzdata==2026.6
-      - urllib3==2.8.0
-      - wcwidth==0.9.4
+      - urllib3==2.8.1
+      - wcwidth==0.9.7
       - wrapt==2.5.2
-      - yte==1.9.4
-      - zarr==3.1.6
+      - yte==1.9.5
+      - zarr==3.5.0
       - decord==0.6.0 ; platform_machine == 'x86_64' and sys_platform == 'linux'

@@ -25,6 +25,7 @@ DRIVERS = ("/dev/nvidiactl", "/dev/dxg")
 BUILDS = ("auto", "cpu", "cuda", "cuda12", "cuda13")
 # PyPI has torch for CUDA 13 on Linux, and for the CPU on macOS. The other builds come from here.
 PYTORCH_INDEX = "https://download.pytorch.org/whl"
+LAST_TORCH_FOR_CUDA12 = "2.14.1"
 # The oldest driver for each CUDA version, and the compute capabilities that its build of torch supports.
 CUDA13_DRIVER, CUDA13_OLDEST_GPU = 580, 7.5
 CUDA12_DRIVER, CUDA12_OLDEST_GPU, CUDA12_NEWEST_GPU = 525, 5.0, 9.0
@@ -202,21 +203,17 @@ def install_build(build: str) -> str:
         print("  torch with CUDA needs another 4 GB", flush=True)
     if build == "cuda13":
         return install_lock("torch-cuda")
-    if build == "cuda12":
-        return install_from_pytorch("cu126") or install_lock("torch-cuda12")
-    # The lock has the hash of one CPU wheel, for mirrors and wheel folders that hold it: Python 3.11 on x86-64.
-    if not install_lock("torch-cpu"):
-        return ""
-    return install_from_pytorch("cpu") or install_lock("torch-cpu", without=("torch", "torchvision"))
+    return install_from_pytorch(build) or install_lock(f"torch-{build}")
 
 
-def install_from_pytorch(variant: str) -> str:
+def install_from_pytorch(build: str) -> str:
     """Install the locked versions of torch and torchvision from PyTorch's index, with their CUDA libraries.
 
     pip checks the files against the hashes that the index publishes. Returns an error message, or "" on success.
     """
-    versions = dict(re.findall(r"^(torch\w*)==([\d.]+)", (HERE / "torch-cpu.in").read_text(), flags=re.MULTILINE))
-    pins = [f"torch=={versions['torch']}+{variant}", f"torchvision=={versions['torchvision']}"]
+    versions = dict(re.findall(r"^(torch\w*)==([\d.]+)", (HERE / "torch-cuda.in").read_text(), flags=re.MULTILINE))
+    variant, version = ("cu126", LAST_TORCH_FOR_CUDA12) if build == "cuda12" else ("cpu", versions["torch"])
+    pins = [f"torch=={version}+{variant}", f"torchvision=={versions['torchvision']}"]
     return install(f"torch-{variant}", 0, "--retries", "2", "--index-url", f"{PYTORCH_INDEX}/{variant}", *pins)
 
 
@@ -242,14 +239,11 @@ def is_installed(package: str) -> bool:
         return False
 
 
-def install_lock(name: str, without: tuple[str, ...] = ()) -> str:
-    """Install a lock file, except the packages in `without`. Return an error message, or "" on success."""
-    entries = re.split(r"^(?=\w)", (HERE / f"{name}.lock").read_text(), flags=re.MULTILINE)
-    kept = [entry for entry in entries if entry and entry.partition("==")[0] not in without]
-    with tempfile.TemporaryDirectory() as folder:
-        lock = Path(folder, f"{name}.lock")
-        lock.write_text("".join(kept))
-        return install(name, len(kept), "--no-deps", "--require-hashes", "-r", str(lock))
+def install_lock(name: str) -> str:
+    """Install a lock file. Return an error message, or "" on success."""
+    lock = HERE / f"{name}.lock"
+    packages = re.findall(r"^\w", lock.read_text(), flags=re.MULTILINE)
+    return install(name, len(packages), "--no-deps", "--require-hashes", "-r", str(lock))
 
 
 def install(name: str, total: int, *words: str) -> str:
@@ -283,7 +277,7 @@ def list_modules() -> set[str]:
 
 
 def install_torchvision_hook() -> None:
-    """Let every program of this environment import torchvision, although torch-cpu.lock has its CUDA build."""
+    """Let every program of this environment import torchvision, even its CUDA build beside a CPU build of torch."""
     packages = Path(sysconfig.get_path("purelib"))
     shutil.copyfile(HERE.parent / "features/utils/process/torchvision_hook.py", packages / f"{TORCHVISION_HOOK}.py")
     (packages / f"{TORCHVISION_HOOK}.pth").write_text(f"import {TORCHVISION_HOOK}; {TORCHVISION_HOOK}.install()\n")

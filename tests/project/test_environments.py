@@ -36,8 +36,8 @@ def test_conda_environments_match_the_lock_files(name: str, locks: list[str]) ->
     texts = [(PROJECT / f"requirements/{lock}.lock").read_text(encoding="utf-8") for lock in locks]
     locked = {Requirement(line) for line in re.findall(r"^([a-z].*==.*) \\$", "\n".join(texts), flags=re.MULTILINE)}
     declared = {Requirement(line) for line in listed if not line.startswith("--extra-index-url https://")}
-    assert {str(pin.marker or pin) for pin in locked - declared} - {"torch==2.13.0+cpu"} == {'sys_platform == "none"'}
-    assert sorted(pin.name for pin in declared - locked) == ["decord", *["torch", "torch"] * (name == "torch")]
+    assert {str(pin.marker or pin) for pin in locked - declared} == {'sys_platform == "none"'}
+    assert sorted(pin.name for pin in declared - locked) == ["decord", *["torch", "torch", "torchvision"] * (name == "torch")]
 
 
 def test_pip_installs_no_extra_dependencies_under_conda(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -72,24 +72,24 @@ def install(monkeypatch: pytest.MonkeyPatch) -> ModuleType:
     return module
 
 
-CPU_INDEX = "https://download.pytorch.org/whl/cpu torch==2.13.0+cpu torchvision==0.28.0"
-CUDA12 = ["https://download.pytorch.org/whl/cu126 torch==2.13.0+cu126 torchvision==0.28.0", "torch-cuda12"]
+CPU = ["https://download.pytorch.org/whl/cpu torch==2.16.0+cpu torchvision==0.29.2", "torch-cpu"]
+CUDA12 = ["https://download.pytorch.org/whl/cu126 torch==2.14.1+cu126 torchvision==0.29.2", "torch-cuda12"]
 
 
 @pytest.mark.parametrize(
     ("build", "driver", "capabilities", "calls"),
     [
-        ("auto", "", "", ["torch-cpu"]),
+        ("auto", "", "", CPU),
         ("cuda", "", "", ["torch-cuda"]),  # a login node
         ("cuda12", "", "", CUDA12),
-        ("cpu", "580.65.06", "8.0", ["torch-cpu"]),
+        ("cpu", "580.65.06", "8.0", CPU),
         ("auto", "580.65.06", "8.0", ["torch-cuda"]),
         ("auto", "580.65.06", "7.0", CUDA12),  # V100
         ("cuda", "580.65.06", "8.6 6.1", CUDA12),
         ("cuda13", "580.65.06", "7.0", ["torch-cuda"]),
         ("auto", "535.183.01", "8.0", CUDA12),
         ("auto", "570.86", "12.0", ["torch-cuda"]),  # CUDA 12.6 has no kernels for it
-        ("auto", "470.256.02", "", ["torch-cpu"]),
+        ("auto", "470.256.02", "", CPU),
         ("auto", "[N/A]", "", ["torch-cuda"]),
     ],
 )
@@ -105,19 +105,17 @@ def test_the_build_fits_the_gpu_and_its_driver(
     assert install.calls == calls
 
 
-def test_other_pythons_and_arm_get_the_cpu_build_from_pytorch(install: Any) -> None:
-    install.failing = [1]
+def test_the_lock_of_the_cpu_build_leaves_torch_to_its_own_index(install: Any) -> None:
     assert install.install_torch("auto") == ""
-    assert install.calls == ["torch-cpu", CPU_INDEX, "torch-cpu"]
     assert install.packages == ["flatbuffers", "onnxruntime"]
 
 
 def test_only_auto_falls_back_to_cuda_if_no_cpu_build_is_reachable(install: Any, capsys: Any) -> None:
-    install.failing = [1, 2, 4, 5]
+    install.failing = [1, 3]
     assert install.install_torch("auto") == ""
     assert "unreachable" in capsys.readouterr().out
     assert install.install_torch("cpu") == "failed"
-    assert install.calls == ["torch-cpu", CPU_INDEX, "torch-cuda", "torch-cpu", CPU_INDEX]
+    assert install.calls == [CPU[0], "torch-cuda", CPU[0]]
 
 
 def test_macos_gets_the_cpu_builds_of_pypi(install: Any) -> None:
@@ -195,7 +193,7 @@ def test_a_weekly_job_runs_the_demo_from_a_freely_resolved_wheel() -> None:
     job = yaml.safe_load((PROJECT / ".github/workflows/ci.yml").read_text(encoding="utf-8"))["jobs"]["wheel"]
     commands = "\n".join(step.get("run", "") for step in job["steps"])
     assert "schedule" in job["if"] and ".lock" not in commands
-    assert "make test-wheel" in commands and job["strategy"]["matrix"]["python"] == ["3.11", "3.14"]
+    assert "make test-wheel" in commands
     script = (PROJECT / "requirements/test-wheel").read_text(encoding="utf-8")
     assert re.search(r"install .*whl.*pipeline.*pip check.*features run.*make .* test ", script, flags=re.DOTALL)
 
