@@ -67,7 +67,7 @@ def measure_settings(compute: anomalous.Compute) -> Iterator[dict[str, Any]]:
 def measure_pedestrians(config: str, entries: dict[str, Any], compute: anomalous.Compute) -> dict[str, Any]:
     """Compare the tracks with the published ones. All results but `switches` are percentages."""
     stored = [compute(clip_file(clip), **entries) for clip in CROWD_CLIPS]
-    counts = sum(map(_tracking_errors, CROWD_CLIPS, stored), TrackingCounts())
+    counts = sum(map(_tracking_errors, CROWD_CLIPS, stored, strict=True), TrackingCounts())
     ids = np.concatenate([each["tracks"]["ids"][:] for each in stored])
     return {
         "idf1": round(100 * counts.idf1.value, 1),

@@ -68,7 +68,7 @@ class Case:
     growing: tuple[float, ...] = ()
     held_out: tuple[float, ...] = ()
 
-    def runs(self, networks: bool) -> tuple["RunConfig", "RunConfig"]:
+    def runs(self, networks: bool) -> tuple[RunConfig, RunConfig]:
         """Return the configs for `unusual`, with or without the person networks, and for `attributes`."""
         if self.videos in SKELETON_DATASETS:
             return RunConfig(["unusual"], SKELETONS), RunConfig(

@@ -84,7 +84,7 @@ class ConfigErrors(ConfigError):
         return "\n".join([f"the config has {len(self.args)} errors:", *(f"  - {error}" for error in self.args)])
 
     @staticmethod
-    def of(errors: "list[FeaturesError]") -> FeaturesError:
+    def of(errors: list[FeaturesError]) -> FeaturesError:
         """Combine errors into one exception, dropping duplicates.
 
         Args:

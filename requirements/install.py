@@ -189,7 +189,7 @@ def query_gpus(field: str) -> list[float]:
     command = ["nvidia-smi", f"--query-gpu={field}", "--format=csv,noheader"]
     try:
         answer = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True)
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return []
     return [float(number) for number in re.findall(r"^\d+\.\d+", answer.stdout, flags=re.MULTILINE)]
 

@@ -35,7 +35,7 @@ def measure_falls(folder: Path) -> Iterator[dict[str, Any]]:
             if data == "falls":
                 row |= anomalous.shares(anomalous.falls(), config, {}, anomalous.MIN_IOU[data], compute)
             else:
-                counts = sum(map(_tracking_errors, CROWD_CLIPS, stored), TrackingCounts())
+                counts = sum(map(_tracking_errors, CROWD_CLIPS, stored, strict=True), TrackingCounts())
                 row |= {"idf1": round(100 * counts.idf1.value, 1), "switches": counts.switches}
             yield row | {"auc": _frame_aucs(folder / data, labels, config, weights)}
 

@@ -55,7 +55,7 @@ def measure_segments(video: Path, frames: int) -> dict[str, float]:
     }
 
 
-def _start(folder: Path, *options: str) -> "subprocess.Popen[bytes]":
+def _start(folder: Path, *options: str) -> subprocess.Popen[bytes]:
     """Start Snakemake in a new folder, with its plan in `plan`."""
     (folder / "plan").mkdir(parents=True)
     config = {"root": str(folder.parent / "videos"), "features": {"motion": {"size": 48}}}
@@ -67,7 +67,7 @@ def _start(folder: Path, *options: str) -> "subprocess.Popen[bytes]":
         return subprocess.Popen(command, cwd=folder, env=environment, stdout=log, stderr=log)
 
 
-def _finish(process: "subprocess.Popen[bytes]", folder: Path) -> float:
+def _finish(process: subprocess.Popen[bytes], folder: Path) -> float:
     """Wait for a run and return its CPU seconds. Exits with its log if it fails."""
     before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
     if process.wait():
@@ -75,7 +75,7 @@ def _finish(process: "subprocess.Popen[bytes]", folder: Path) -> float:
     return float(sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before)
 
 
-def _kill_a_job(folder: Path, run: "subprocess.Popen[bytes]", frames: int) -> None:
+def _kill_a_job(folder: Path, run: subprocess.Popen[bytes], frames: int) -> None:
     """Kill the job that is computing a segment, once half of the segments are saved."""
     store, enough = folder / "store", KILL_AFTER * frames / SEGMENT_FRAMES
     while run.poll() is None:

@@ -29,7 +29,7 @@ class Trajectories:
     ids: np.ndarray
     boxes: np.ndarray
 
-    def named(self) -> "Trajectories":
+    def named(self) -> Trajectories:
         """Return the rows that have an ID."""
         keep = self.ids >= 0
         return Trajectories(self.frames[keep], self.ids[keep], self.boxes[keep])
@@ -57,7 +57,7 @@ class TrackingCounts:
     switches: int = 0
     identified: int = 0
 
-    def __add__(self, other: "TrackingCounts") -> "TrackingCounts":
+    def __add__(self, other: TrackingCounts) -> TrackingCounts:
         return TrackingCounts(*(one + two for one, two in zip(astuple(self), astuple(other), strict=True)))
 
     @property

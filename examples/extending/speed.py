@@ -35,7 +35,7 @@ class SpeedRecipe(PlainRecipe, FeatureRecipe, Extractor):
     percentile: float = Field(99, ge=0, le=100)
 
     @classmethod
-    def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "SpeedRecipe":
+    def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> SpeedRecipe:
         """Build the recipe for `speed: percentile` or `speed: {percentile: 95}`."""
         if isinstance(choice, str):
             require_known("speed", [choice], ["percentile"], "preset")

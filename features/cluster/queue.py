@@ -45,7 +45,7 @@ def output_lines(*command: str) -> list[list[str]] | None:
         done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False, env=environment)
     except FileNotFoundError:
         return []
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return None
     if done.returncode and not any(
         word in done.stderr for word in ("Invalid job id", "accounting storage is disabled")

@@ -56,9 +56,9 @@ class Resources:
     note: str = ""
     refusal: str = ""
     # On a cluster, jobs without a GPU may go to another partition. They have their own limits, note and refusal.
-    without_gpu: "Resources | None" = field(default=None, compare=False, repr=False)
+    without_gpu: Resources | None = field(default=None, compare=False, repr=False)
 
-    def for_job(self, gpus: int) -> "Resources":
+    def for_job(self, gpus: int) -> Resources:
         """Return the limits of a job that requests this many GPUs."""
         return self if gpus else self.without_gpu or self
 

@@ -13,13 +13,12 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import cached_property
 from pathlib import Path
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from features import __version__
 from features.utils.files.atomic import write_text
 from features.video.scan_cache.signature import SETTLED_NS
 
-T = TypeVar("T")
 # Timestamps with fractions of a second advance with the kernel's clock, which ticks at least every 10 ms.
 _FINE_SETTLED_NS = 20_000_000
 
@@ -41,7 +40,7 @@ class FileFacts:
                 write_text(self._file, f"{_checksum(body)}\n{body}")
             self._has_changed = False
 
-    def get(self, paths: Sequence[Path], read: Callable[[], T], settings: str = "") -> T:
+    def get[T](self, paths: Sequence[Path], read: Callable[[], T], settings: str = "") -> T:
         """Return `read()`, which is called only if the size, times or inode of a file have changed.
 
         `read` returns plain JSON data, and `settings` is whatever it depends on besides the files. Its errors are not

@@ -35,14 +35,14 @@ class LeftOut:
     boxes: Sequence[BoxEntries] = ()
 
     @classmethod
-    def of(cls, videos: Sequence[Video], find_length: Callable[[Video], int]) -> "LeftOut":
+    def of(cls, videos: Sequence[Video], find_length: Callable[[Video], int]) -> LeftOut:
         """Summarise the excluded videos. `find_length` gives a video's frames, and is called only for shared boxes."""
         shared = filter(in_shared_file, videos)
         boxes = [BoxEntries(each.id, each.split, str(each.files[BOXES_ROLE]), find_length(each)) for each in shared]
         return cls(dict(Counter(video.split for video in videos)), boxes)
 
     @classmethod
-    def unfrozen(cls, frozen: Mapping[str, Any]) -> "LeftOut":
+    def unfrozen(cls, frozen: Mapping[str, Any]) -> LeftOut:
         """Restore the result of `frozen`. An empty mapping means that nothing was left out."""
         return cls(frozen.get("counts", {}), [BoxEntries(*row) for row in frozen.get("boxes", ())])
 

@@ -30,12 +30,12 @@ class People:
     def __len__(self) -> int:
         return len(self.frames)
 
-    def only(self, rows: np.ndarray) -> "People":
+    def only(self, rows: np.ndarray) -> People:
         """Select rows by a boolean mask or by index."""
         return People(*(column[rows] for column in (self.frames, self.ids, self.keypoints, self.scores, self.boxes)))
 
     @classmethod
-    def nobody(cls) -> "People":
+    def nobody(cls) -> People:
         """Return a pose table with no rows."""
         return make_people(np.empty(0, np.int64), np.empty(0, np.int64), np.empty((0, 17, 3)))
 

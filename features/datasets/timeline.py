@@ -10,7 +10,6 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
-from typing import TypeVar
 
 import numpy as np
 
@@ -23,8 +22,6 @@ from features.video.index import VideoIndex, describe_defects
 from features.video.reading import make_index, read_header, read_start
 from features.video.sampling import exact_seconds
 from features.video.scan import ScanCache
-
-T = TypeVar("T")
 
 ROUNDING = 0.0005  # seconds: times are written to a millisecond at best
 RATE_TOLERANCE = 0.01
@@ -99,7 +96,7 @@ class Timelines:
         self.used = False  # whether any labels depend on a timeline
         self.lost: dict[Path, str] = {}  # the videos for which `convert` has raised LostFrames, with its message
 
-    def convert(self, path: Path, to_frames: Callable[[Timeline], T]) -> T:
+    def convert[T](self, path: Path, to_frames: Callable[[Timeline], T]) -> T:
         """Call `to_frames` with a video's timeline. Raises its DatasetError, or SourceError for an unusable video."""
         self.used = True
         index = self._known_index(path)

@@ -185,7 +185,7 @@ class Evaluation:
         return asdict(self)
 
     @classmethod
-    def from_json(cls, value: Mapping[str, Any]) -> "Evaluation":
+    def from_json(cls, value: Mapping[str, Any]) -> Evaluation:
         """Parse the output of `to_json` from this or an earlier version.
 
         Raises StoreError if the structure is not recognised.

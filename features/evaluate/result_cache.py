@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import fields, is_dataclass
 from functools import cache
 from pathlib import Path
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import numpy as np
 from pydantic import TypeAdapter
@@ -22,8 +22,6 @@ from features.errors import Unwritable
 from features.utils.files.atomic import write_text
 
 RETENTION_SECONDS = 14 * 86_400.0  # after an entry's last use
-
-Result = TypeVar("Result")
 
 
 def content_key(*values: Any) -> str:
@@ -54,7 +52,7 @@ def _serialise(value: Any) -> Iterator[bytes | memoryview]:
         raise TypeError(f"a {type(value).__name__} cannot be part of a cache key; pass plain data or a dataclass")
 
 
-class ResultCache(Generic[Result]):
+class ResultCache[Result]:
     """A folder with the results of one function, by the key of all its arguments.
 
     A file starts with a checksum of its key and its content, so a damaged or renamed one is computed again.

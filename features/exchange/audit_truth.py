@@ -140,7 +140,7 @@ def _truth_of_own_lengths(dataset: Dataset, name: str) -> AuditGroundTruth | Non
     """Load the labels without a list; None if the dataset does not know a video's length."""
     try:
         return ground_truth_from_dataset(dataset, name, ())
-    except (ConfigError, SourceError):
+    except ConfigError, SourceError:
         return None
 
 

@@ -9,13 +9,12 @@ import weakref
 from collections.abc import Callable
 from multiprocessing import context, reduction
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 
 from features.utils.process.signal_errors import raise_if_from_handler
 
-T = TypeVar("T")
 LOGGER = logging.getLogger("features")
 # The file starts with an entry of int64 values for each array: its offset (0 if absent), dimensions and shape.
 ENTRY_VALUES = 16
@@ -103,7 +102,7 @@ def _write_unless_present(file: int, number: int, array: np.ndarray) -> None:
     os.pwrite(file, entry.data, number * ENTRY_BYTES)
 
 
-def _call_locked(function: Callable[..., T], file: int, *arguments: Any) -> T:
+def _call_locked[T](function: Callable[..., T], file: int, *arguments: Any) -> T:
     """Return `function(file, *arguments)`, excluding other threads and processes.
 
     Unlike `flock`, `lockf` also separates those that inherited the file. This is not a context manager, because Ctrl-C

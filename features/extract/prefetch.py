@@ -3,19 +3,16 @@
 from collections.abc import Generator, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
-from typing import TypeVar
-
-AnyItem = TypeVar("AnyItem")
 
 
-def prefetch(items: Generator[AnyItem, None, None]) -> Generator[AnyItem, None, None]:
+def prefetch[AnyItem](items: Generator[AnyItem]) -> Generator[AnyItem]:
     """Yield the same items, prefetching the next one in a background thread."""
     with start_prefetch(items) as prefetched:
         yield from prefetched
 
 
 @contextmanager
-def start_prefetch(items: Generator[AnyItem, None, None]) -> Iterator[Iterator[AnyItem]]:
+def start_prefetch[AnyItem](items: Generator[AnyItem]) -> Iterator[Iterator[AnyItem]]:
     """Like `prefetch`, but start on the first item at once, before it is requested."""
 
     def results(pending: Future[AnyItem | None]) -> Iterator[AnyItem]:

@@ -54,6 +54,7 @@ from features.user_code.running.opened_files import (
 )
 from features.user_code.running.output import job_streams
 from features.user_code.running.process import ScriptState, seeded
+from features.user_code.signatures import read_parameters
 from features.utils.process.interrupts import entering_safely, unless_interrupted
 from features.utils.process.system import reports_out_of_memory
 from features.utils.text.layout import and_more
@@ -187,7 +188,7 @@ def option_fields(
         try:
             text = json.dumps(value, sort_keys=True, allow_nan=False)
             canonical = json.loads(canonical_json({name: value}))[name]
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             raise ConfigError(
                 f"{what}: option {name!r} is {value!r}, which cannot be part of a key; use finite numbers, text, "
                 "lists and mappings"
@@ -329,7 +330,7 @@ class UserCode:
         calls = sorted(self._source.named_files(code)) if self._source and code else []
         return [*watched_options(self.options, code), *(file for _, _, file in calls)]
 
-    def reloaded(self) -> "UserCode":
+    def reloaded(self) -> UserCode:
         """Return the same code as another process would get it: not imported yet. It shares this one's modes."""
         code = UserCode(self._recipe, self.device, self._supplied, self._source)
         code._modes = self._modes  # a mode that `fit` has set must not fail the check of what it stored
@@ -385,7 +386,7 @@ class UserCode:
     def call(self, function: Callable[..., Any], *arguments: Any, options: bool = False) -> Any:
         """Call a function with the supplied values that it has parameters for and, if asked, the recipe's options."""
         try:
-            named = dict(inspect.signature(function).parameters)
+            named = dict(read_parameters(function))
         except ValueError:  # a built-in without a signature
             named = {}
         keywords = {name: value for name, value in self._supplied.items() if name in named}
@@ -427,7 +428,7 @@ class UserCode:
             LOGGER.warning(message, self._recipe.backend, listed)
         return {OPENED_FILES: record} if record else {}
 
-    def files_written_since(self, earlier: "UserCode") -> dict[str, str]:
+    def files_written_since(self, earlier: UserCode) -> dict[str, str]:
         """Return the record of the files that this code has read, and that changed after `earlier` was loaded."""
         return self.watch.record(after=earlier.watch.started)
 
@@ -472,7 +473,7 @@ def as_numbers(value: Any) -> np.ndarray | None:
         value = (value.float() if str(value.dtype) == "torch.bfloat16" else value).numpy()
     try:
         array = np.asarray(value)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None
     return array if array.dtype.kind in "biuf" else None
 

@@ -1,7 +1,6 @@
 """The user's own function as a backend: what clip features, detectors, flow networks and crop embeddings share."""
 
 import ast
-import inspect
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from contextvars import ContextVar
@@ -27,6 +26,7 @@ from features.user_code.hashing.declarations import parameters_of
 from features.user_code.references import IN_MEMORY, split_reference
 from features.user_code.running.function_objects import registered_function
 from features.user_code.running.process import ScriptEnvironment
+from features.user_code.signatures import read_parameters
 
 _called: ContextVar[set[UserCode] | None] = ContextVar("called", default=None)
 
@@ -73,7 +73,7 @@ class UserFunctionRecipe(UserCodeRecipe, BackendRecipe):
         """Return the names in the function's signature, as far as they can be read without running its file."""
         if cls.backend.startswith(IN_MEMORY):
             with suppress(ValueError):  # a built-in without a signature
-                return set(inspect.signature(registered_function(cls.reference).function).parameters)
+                return set(read_parameters(registered_function(cls.reference).function))
         elif (declared := read_source(cls.reference, options).declared) and isinstance(declared.node, ast.FunctionDef):
             return {each.arg for each in (*declared.node.args.args, *declared.node.args.kwonlyargs)}
         return set()

@@ -188,7 +188,7 @@ class Reading:
         lacking, rest = divmod(total - self.given.count, len(self.scores))
         return 0 if rest else max(lacking, 0)
 
-    def like(self, values: np.ndarray | ByVideo) -> "Reading":
+    def like(self, values: np.ndarray | ByVideo) -> Reading:
         """Read another column of the same table in the same way."""
         return _read(replace(self.given, values=values), self.frames, self.is_sampled)
 

@@ -44,7 +44,7 @@ class TableColumn:
                 self.by_class.setdefault(name, {})[sheet.path] = read_frame_values(renamed, kind, _CLASS_HEADER, alone)
         return values
 
-    def of_class(self, name: str) -> "TableColumn":
+    def of_class(self, name: str) -> TableColumn:
         """Return the column of a class, after this one has been read from all tables."""
         return TableColumn(options=self.options, known=self.by_class[name])
 

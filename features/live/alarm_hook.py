@@ -52,7 +52,7 @@ class AlarmCommand:
         self._ended = False
         self._worker = threading.Thread(target=self._run_queued_calls, daemon=True)
 
-    def __enter__(self) -> "AlarmCommand":
+    def __enter__(self) -> AlarmCommand:
         if self._command is not None:
             self._worker.start()
         return self
@@ -113,7 +113,7 @@ class AlarmCommand:
         return f"failed with status {process.returncode}" if process.returncode else ""
 
 
-def _kill_process_group(process: "subprocess.Popen[bytes]") -> None:
+def _kill_process_group(process: subprocess.Popen[bytes]) -> None:
     with suppress(ProcessLookupError, PermissionError):
         os.killpg(process.pid, signal.SIGKILL)
     process.wait()

@@ -54,7 +54,7 @@ class AlarmLog:
         self._sight: AlarmSnapshot | None = None  # of the alarm in progress
         self._learned, self._normal = learned, list[Mark]()  # marks for the last chunk and the alarm in progress
 
-    def __enter__(self) -> "AlarmLog":
+    def __enter__(self) -> AlarmLog:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:

@@ -43,7 +43,7 @@ class Chunk:
         """The number of frames, without the two of context."""
         return len(self.times) - 2
 
-    def part(self, start: int, stop: int) -> "Chunk":
+    def part(self, start: int, stop: int) -> Chunk:
         """Return a range of the n frames, with its own context frames."""
         return replace(
             self,
@@ -83,7 +83,7 @@ def read_chunks(
 
 
 def _read_into_queue(
-    parts: Iterable[Chunk | ConnectionEvent], waiting: "queue.Queue[Chunk | ConnectionEvent | BaseException | None]"
+    parts: Iterable[Chunk | ConnectionEvent], waiting: queue.Queue[Chunk | ConnectionEvent | BaseException | None]
 ) -> None:
     """Queue chunks and connection events, then None or the error."""
     try:

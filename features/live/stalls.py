@@ -35,7 +35,7 @@ class BlockCorrector:
         if block.motion is None or block.elapsed is None:
             return [block]
         self._held.append(block)
-        steps = map(Step, block.motion, block.seconds.tolist(), block.elapsed.tolist())
+        steps = map(Step, block.motion, block.seconds.tolist(), block.elapsed.tolist(), strict=True)
         return list(self._release([row for step in steps for row in self._spreader.push(step)]))
 
     def finish(self) -> list[Block]:

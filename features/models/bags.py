@@ -5,7 +5,6 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
-from typing import TypeVar
 
 import numpy as np
 
@@ -20,7 +19,6 @@ from features.store.digest import digest
 
 READ_BATCH_CLIPS = 1024
 PreprocessFn = Callable[[LazyArray], np.ndarray]
-BagRecipeT = TypeVar("BagRecipeT", bound=BagModelRecipe)
 
 
 @dataclass(frozen=True)
@@ -118,7 +116,9 @@ def require_annotation(video: Features) -> Annotation:
     return video.annotation
 
 
-def fit_sample_size(recipe: BagRecipeT, bags: Bags, out: ArtifactWriter, progress: ProgressCallback) -> BagRecipeT:
+def fit_sample_size[BagRecipeT: BagModelRecipe](
+    recipe: BagRecipeT, bags: Bags, out: ArtifactWriter, progress: ProgressCallback
+) -> BagRecipeT:
     """Return the recipe, with `sample_size` capped at the size of the smaller class if `fit_sample_size` is set."""
     if not recipe.fit_sample_size:
         return recipe

@@ -1,7 +1,6 @@
 """Scoring for clip-level models: conversion of clip scores to frame scores."""
 
 from collections.abc import Callable, Sequence
-from typing import TypeVar
 
 import numpy as np
 
@@ -10,8 +9,6 @@ from features.extract.clips.table import Clips, read_clips
 from features.models.base import Features, ProgressCallback
 from features.models.scores import ScoresWriter
 from features.store.artifact import ArtifactWriter
-
-ScorerT = TypeVar("ScorerT")
 
 
 def clip_to_frame_scores(scores: np.ndarray, start: np.ndarray, stop: np.ndarray, frames: int) -> np.ndarray:
@@ -35,7 +32,7 @@ def clip_to_frame_scores(scores: np.ndarray, start: np.ndarray, stop: np.ndarray
     return frame_scores
 
 
-def score_clip_videos(
+def score_clip_videos[ScorerT](
     networks: Sequence[ScorerT],
     videos: Sequence[Features],
     out: ArtifactWriter,

@@ -50,7 +50,7 @@ class FoldsRecipe(ModelRecipe):
     isolated: bool = Field(False, exclude_if=lambda isolated: not isolated)
 
     @classmethod
-    def around(cls, model: ModelRecipe, folds: Any) -> "FoldsRecipe":
+    def around(cls, model: ModelRecipe, folds: Any) -> FoldsRecipe:
         """Wrap a model's recipe, using the `folds` value of its config entry.
 
         Raises ConfigError if the model uses no labels, or if `folds` is invalid.

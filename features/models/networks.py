@@ -11,7 +11,7 @@ from torch import Tensor, nn
 from features.extract.runtime.precision import warn_of_emulated_bfloat16
 from features.models.bags import Bags
 from features.models.base import ClipModelRecipe, ProgressCallback
-from features.models.training import CheckpointPaths, NetworkT, StepLossFn, TrainingSchedule, read_state, train_steps
+from features.models.training import CheckpointPaths, StepLossFn, TrainingSchedule, read_state, train_steps
 from features.store.arrays.specs import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 
@@ -75,7 +75,7 @@ def write_parameters(out: ArtifactWriter, parameters: Mapping[str, Tensor], pref
         out.append(prefix + name, values)
 
 
-def init_xavier(network: NetworkT) -> NetworkT:
+def init_xavier[NetworkT: nn.Module](network: NetworkT) -> NetworkT:
     """Initialise linear and 1-D convolution layers with Xavier uniform weights and zero biases, in place."""
     for layer in network.modules():
         if isinstance(layer, nn.Linear | nn.Conv1d):
@@ -85,7 +85,9 @@ def init_xavier(network: NetworkT) -> NetworkT:
     return network
 
 
-def load_networks(model: Artifact, build: Callable[[], NetworkT], snapshots: int, device: str) -> list[NetworkT]:
+def load_networks[NetworkT: nn.Module](
+    model: Artifact, build: Callable[[], NetworkT], snapshots: int, device: str
+) -> list[NetworkT]:
     """Load one network per snapshot, in eval mode. The final model is last."""
     networks = []
     for prefix in [*(f"snapshot-{number}." for number in range(1, snapshots)), ""]:

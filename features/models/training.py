@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import numpy as np
 import torch
@@ -35,7 +35,6 @@ OPTIMISER_PREFIX = "optimiser."
 DETERMINISTIC_SETTINGS: Any = deterministic  # typed as Any because mypy cannot see its attribute
 
 StepLossFn = Callable[[int], Tensor]
-NetworkT = TypeVar("NetworkT", bound=nn.Module)
 
 
 @dataclass(frozen=True)
@@ -108,7 +107,7 @@ class TrainingResult:
         return loss_history("step", counts, self.losses, ("loss", *terms))
 
 
-def build_seeded(seed: int, build: Callable[[], NetworkT]) -> NetworkT:
+def build_seeded[NetworkT: nn.Module](seed: int, build: Callable[[], NetworkT]) -> NetworkT:
     """Call `build` with a seeded generator, so that the initial weights are the same for every device."""
     with torch.random.fork_rng(devices=[]):
         torch.manual_seed(seed)

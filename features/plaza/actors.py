@@ -63,9 +63,10 @@ class Actor:
         """Return the meters traveled since time 0. A fall stops the walk with a time constant of 0.25 s."""
         seconds = np.asarray(frame) / FPS
         if self.role != "fall" or self.onset is None:
-            return self.path.speed * seconds
+            return np.asarray(self.path.speed * seconds)
         since = np.maximum(seconds - self.onset / FPS, 0.0)
-        return self.path.speed * (np.minimum(seconds, self.onset / FPS) + 0.25 * (1 - np.exp(-since / 0.25)))
+        walked = np.minimum(seconds, self.onset / FPS) + 0.25 * (1 - np.exp(-since / 0.25))
+        return np.asarray(self.path.speed * walked)
 
     def positions(self, frames: np.ndarray) -> np.ndarray:
         """Return the ground positions (frames, 2), in meters."""

@@ -58,7 +58,7 @@ class Appearance:
     hat: bool
 
     @classmethod
-    def draw(cls, rng: np.random.Generator, sporty: bool = False) -> "Appearance":
+    def draw(cls, rng: np.random.Generator, sporty: bool = False) -> Appearance:
         """Sample a random appearance. A `sporty` person has short sleeves, and no coat or bag."""
 
         def one_of(palette: tuple[Colour, ...]) -> Colour:

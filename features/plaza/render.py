@@ -131,7 +131,7 @@ def _background_with_shadows(clip: PlazaClip, frame: int) -> np.ndarray:
     shade = cv2.max(cv2.GaussianBlur(shade, (3, 3), 0), background.shade)
     weight = cv2.merge([shade, shade, shade]).astype(np.uint16)
     mixed: np.ndarray = background.lit * (255 - weight) + background.shaded * weight
-    return ((mixed + 127) // 255).astype(np.uint8)
+    return np.asarray(((mixed + 127) // 255).astype(np.uint8))
 
 
 def _cast_shadow(shade: np.ndarray, actor: Actor, frame: int) -> None:

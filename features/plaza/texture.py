@@ -53,7 +53,7 @@ def paving_texture(x: np.ndarray, y: np.ndarray, rng: np.random.Generator) -> np
     stone = _paint_mosaic(stone, x + 0.6, y - 13.0, rng)
     grain = 1 + 0.05 * (cell_noise(rng, np.floor(x * 14), np.floor(y * 14))[:, None] * 2 - 1)
     near_wall = np.clip((HOUSES_METRES - y) / 1.4, 0.55, 1)[:, None]
-    return np.where(joint[:, None], stone * 0.72, stone) * grain * near_wall
+    return np.asarray(np.where(joint[:, None], stone * 0.72, stone) * grain * near_wall)
 
 
 def _paint_mosaic(stone: np.ndarray, x: np.ndarray, y: np.ndarray, rng: np.random.Generator) -> np.ndarray:

@@ -7,11 +7,9 @@ import sys
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import cache
-from typing import TypeVar
 
 from features.installation import workflow_folder
 
-FolderT = TypeVar("FolderT", bound=str | os.PathLike[str])
 _planned: list[Sequence[str] | None] = [None]
 
 
@@ -38,7 +36,7 @@ def inherited_path() -> list[str]:
     return [*planned[:first], *own, *planned[first:]]
 
 
-def job_scripts_last(folders: Iterable[FolderT]) -> list[FolderT]:
+def job_scripts_last[FolderT: str | os.PathLike[str]](folders: Iterable[FolderT]) -> list[FolderT]:
     """Order a package's folders. Python merges a repository's `scripts` with the workflow's, which has a `train.py`."""
     return sorted(folders, key=_is_job_scripts)
 

@@ -1,6 +1,5 @@
 """What an artifact records about the user's code beyond its key: effective options, libraries and the Git commit."""
 
-import inspect
 import json
 import subprocess
 import sys
@@ -11,6 +10,7 @@ from typing import Any
 from pydantic import BaseModel
 
 from features.user_code.modules import Program
+from features.user_code.signatures import read_parameters
 
 # The field of an artifact's metadata: `FILE.py:NAME` -> options, libraries, and in a repository commit and modified.
 METADATA_FIELD = "user_code"
@@ -48,8 +48,8 @@ def _records(recipe: object) -> Iterator[tuple[str, dict[str, Any]]]:
 def _defaults(target: Any, skipped: Collection[str]) -> dict[str, Any]:
     """Return the default arguments of a function or a class. Those that JSON cannot hold become text."""
     try:
-        parameters = inspect.signature(target).parameters.values()
-    except (TypeError, ValueError):  # a built-in without a signature
+        parameters = read_parameters(target).values()
+    except TypeError, ValueError:  # a built-in without a signature
         return {}
     return {
         each.name: _plain(each.default)
@@ -61,7 +61,7 @@ def _defaults(target: Any, skipped: Collection[str]) -> dict[str, Any]:
 def _plain(value: Any) -> Any:
     try:
         return json.loads(json.dumps(value, allow_nan=False))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return str(getattr(value, "__qualname__", None) or repr(value))[:MAX_VALUE_LENGTH]
 
 
@@ -86,5 +86,5 @@ def _git_state(files: list[Path]) -> dict[str, Any]:
         top, commit = git("rev-parse", "--show-toplevel", "--verify", "HEAD").rstrip("\n").rsplit("\n", 1)
         inside = [str(file) for file in files if file.is_relative_to(top)]
         return {"commit": commit, "modified": bool(git("status", "--porcelain", "-uall", "--ignored", "--", *inside))}
-    except (OSError, ValueError, subprocess.SubprocessError):  # no Git, no repository, or no commit yet
+    except OSError, ValueError, subprocess.SubprocessError:  # no Git, no repository, or no commit yet
         return {}

@@ -131,7 +131,7 @@ def test_a_trial_is_listed_last_with_baselines_of_its_own(typed, command):
     assert first == own and json.loads(typed(f"runs {FILE} --config none --json")) == [own]
     assert trial["overrides"] == "limit=1" and "labels with 8 abnormal frames (limit=1)" in trial["caveats"]
     assert len(cells) == 2 and wide_cells() == cells
-    assert all(map(str.startswith, typed(f"runs {FILE} --csv").splitlines(), table.splitlines()))
+    assert all(map(str.startswith, typed(f"runs {FILE} --csv").splitlines(), table.splitlines(), strict=False))
 
 
 def test_advice_after_a_trial_leads_to_the_full_run(typed):

@@ -16,7 +16,7 @@ class Size(BaseModel):
     side: int | tuple[int, int] = Field(256, ge=16)
 
     @model_validator(mode="after")
-    def _fits(self) -> "Size":
+    def _fits(self) -> Size:
         if self.rule == "exact" and isinstance(self.side, int):
             raise ValueError("rule 'exact' takes two numbers")
         return self

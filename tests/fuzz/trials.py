@@ -69,7 +69,7 @@ def trials(first: int, after: int) -> Iterator[Trial]:
             first += 1
 
 
-def _line(process: "subprocess.Popen[bytes]", seconds: float) -> bytes:
+def _line(process: subprocess.Popen[bytes], seconds: float) -> bytes:
     assert process.stdout
     timeout = ProcessTimeout(process.pid, seconds)
     while not select.select([process.stdout], [], [], timeout.left)[0]:

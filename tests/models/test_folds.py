@@ -34,7 +34,7 @@ class Remembers(ModelRecipe):
 
     seed: int = 0
 
-    def load(self, machine: Machine) -> "Memory":
+    def load(self, machine: Machine) -> Memory:
         return Memory(self, machine)
 
 

@@ -37,7 +37,10 @@ def test_conda_environments_match_the_lock_files(name: str, locks: list[str]) ->
     locked = {Requirement(line) for line in re.findall(r"^([a-z].*==.*) \\$", "\n".join(texts), flags=re.MULTILINE)}
     declared = {Requirement(line) for line in listed if not line.startswith("--extra-index-url https://")}
     assert {str(pin.marker or pin) for pin in locked - declared} == {'sys_platform == "none"'}
-    assert sorted(pin.name for pin in declared - locked) == ["decord", *["torch", "torch", "torchvision"] * (name == "torch")]
+    assert sorted(pin.name for pin in declared - locked) == [
+        "decord",
+        *["torch", "torch", "torchvision"] * (name == "torch"),
+    ]
 
 
 def test_pip_installs_no_extra_dependencies_under_conda(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -37,7 +37,7 @@ def old(request, tmp_path):
     """A function that runs commands of a release in a project, and returns their outputs."""
     try:
         content = git("archive", request.param, "features", "config.yaml", "config", "Snakefile")
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         pytest.skip(f"release {request.param} is not in the Git history")
     with tarfile.open(fileobj=io.BytesIO(content)) as archive:
         archive.extractall(tmp_path / "release", filter="data")

@@ -24,7 +24,7 @@ class PaceRecipe(ModelRecipe):
     def reads(self) -> tuple[str, ...]:
         return ("poses", "tracks")
 
-    def load(self, machine: Machine) -> "Pace":
+    def load(self, machine: Machine) -> Pace:
         return Pace(self, machine)
 
 
@@ -37,7 +37,7 @@ class EmptyRecipe(ModelRecipe):
     def reads(self) -> tuple[str, ...]:
         return ("poses",)
 
-    def load(self, machine: Machine) -> "Empty":
+    def load(self, machine: Machine) -> Empty:
         return Empty(self, machine)
 
 

@@ -31,7 +31,7 @@ class Red:
     looked: ClassVar[list[tuple[int, ...]]] = []
     refused: ClassVar[str] = ""
 
-    def __init__(self, recipe: "RedRecipe", machine: Machine) -> None:
+    def __init__(self, recipe: RedRecipe, machine: Machine) -> None:
         assert machine.device == "cpu"
         self.recipe = recipe
 

@@ -57,7 +57,7 @@ class BrightRecipe(BoxBackendRecipe):
     backend: ClassVar[str] = "newcomer"
     origin: ClassVar[int] = DETECTOR
 
-    def load(self, machine: Machine) -> "Bright":
+    def load(self, machine: Machine) -> Bright:
         return Bright()
 
 
@@ -76,7 +76,7 @@ def corners(bright: np.ndarray) -> np.ndarray:
 class BrightestRecipe(PoseBackendRecipe):
     backend: ClassVar[str] = "newcomer"
 
-    def load(self, machine: Machine) -> "Brightest":
+    def load(self, machine: Machine) -> Brightest:
         return Brightest(self, machine)
 
 
@@ -95,7 +95,7 @@ class Brightest(PoseBackend):
 class RankedRecipe(TrackBackendRecipe):
     backend: ClassVar[str] = "newcomer"
 
-    def load(self, machine: Machine) -> "Ranked":
+    def load(self, machine: Machine) -> Ranked:
         return Ranked()
 
 
@@ -116,7 +116,7 @@ class ColourRecipe(ClipBackendRecipe):
     crops: ClassVar[int] = 1
     channels: ClassVar[int] = 3
 
-    def load(self, machine: Machine) -> "Colour":
+    def load(self, machine: Machine) -> Colour:
         return Colour()
 
 

@@ -19,7 +19,7 @@ def unpack_release(commit, folder):
     """Unpack a release's package and workflow, and return the folder. Skips the test if the history lacks it."""
     try:
         content = git("archive", commit, *PARTS)
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         pytest.skip(f"release {commit} is not in the Git history")
     with tarfile.open(fileobj=io.BytesIO(content)) as archive:
         archive.extractall(folder, filter="data")

@@ -85,9 +85,9 @@ def speed_ratio(video, frames, kind, choice, track):
     fields = artifacts[kind][kind][:]
     person = [people(frame)[track] for frame in numbers]
     if kind == "flow":  # pixels to the next frame
-        steps = scale * np.array([*map(at_torso, fields, person)])
+        steps = scale * np.array([*map(at_torso, fields, person, strict=False)])
     else:  # frame heights per second since the previous frame
-        steps = HEIGHT * np.array([*map(in_fastest_cell, fields[1:], person)]) * np.diff(numbers) / FPS
+        steps = HEIGHT * np.array([*map(in_fastest_cell, fields[1:], person, strict=False)]) * np.diff(numbers) / FPS
 
     start, end = (each.keypoints[11:13, 0].mean() for each in (person[0], person[-1]))
     ratio = float(np.sum(steps) / (end - start))

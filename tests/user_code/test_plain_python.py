@@ -120,7 +120,7 @@ def test_a_constant_that_changes_a_function_object_changes_its_digest(source):
         exec(text, scope := {"cache": cache, "partial": partial, "wraps": wraps})
         try:
             return scope["value"](), function_digest(scope["value"])
-        except (IndexError, TypeError, RecursionError):
+        except IndexError, TypeError, RecursionError:
             return None, None
 
     expected, digest = outcome(source)

@@ -25,7 +25,7 @@ class Destination(NamedTuple):
     slurm_cluster: Any
 
     @classmethod
-    def of(cls, resources: Mapping[str, Any]) -> "Destination":
+    def of(cls, resources: Mapping[str, Any]) -> Destination:
         """Pick the settings from a job's resources."""
         return cls(*map(resources.get, cls._fields))
 

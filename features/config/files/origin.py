@@ -48,7 +48,7 @@ def _author(file: Path) -> Literal["user", "command", "nobody"]:
     """
     try:
         text = file.read_text(encoding="utf-8", errors="replace")
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return "user" if file.is_symlink() else "nobody"
     if not text.startswith(GENERATED_MARK):
         return "user"
@@ -115,6 +115,6 @@ def origin_comments(origin: str, was_read: str) -> str:
 def _read_comment(file: Path, prefix: str) -> str:
     try:
         lines = file.read_text(encoding="utf-8").splitlines()
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""
     return next((line.removeprefix(prefix) for line in lines if line.startswith(prefix)), "")

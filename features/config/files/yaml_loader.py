@@ -113,7 +113,7 @@ class _DepthLimitedLoader(yaml.SafeLoader):
 
     _depth = 0
 
-    def compose_node(self, parent: yaml.Node | None, index: int) -> yaml.Node | None:
+    def compose_node(self, parent: yaml.Node | None, index: yaml.Node | int | None) -> yaml.Node:
         """Compose a YAML node, rejecting nesting deeper than `MAX_DEPTH`."""
         if self._depth > MAX_DEPTH:
             raise ConfigError(f"line {self.peek_event().start_mark.line + 1}: {_TOO_DEEP}")  # type: ignore[no-untyped-call]
@@ -132,7 +132,7 @@ def _reason(error: yaml.YAMLError, text: str) -> str:
     mark, begin = error.problem_mark, error.context_mark
     line = f"line {mark.line + 1}"
     if "'\\t'" in str(error.problem):
-        before = (mark.buffer or "")[mark.pointer - mark.column : mark.pointer]
+        before = (mark.buffer or "")[mark.index - mark.column : mark.index]
         return f"{line} has a tab, where YAML requires spaces" if before.strip() else f"{line} begins with a tab"
     if word := _UNSPACED.search(text):
         return f"line {text.count(chr(10), 0, word.start(1)) + 1}: {_space_advice(word)}"
@@ -173,8 +173,8 @@ def _misread_scalar(node: yaml.Node, read: Callable[[yaml.Node], Any], key: str)
     line = node.start_mark.line + 1
     if node.tag == _STR_TAG:
         begin = node.start_mark
-        word = _UNSPACED.match(begin.buffer or "", begin.pointer - begin.column)
-        if word and not (key and begin.pointer == 0):  # as in `--config device=cuda:0`
+        word = _UNSPACED.match(begin.buffer or "", begin.index - begin.column)
+        if word and not (key and begin.index == 0):  # as in `--config device=cuda:0`
             yield line, _space_advice(word)
         if key == "label":
             node.value = _restore_hash_suffix(node)
@@ -243,7 +243,7 @@ def _restore_hash_suffix(node: yaml.Node) -> str:
 
     Raises ConfigError if no such folder exists and the comment still looks like part of the name.
     """
-    comment = _COMMENT.match(node.end_mark.buffer or "", node.end_mark.pointer)
+    comment = _COMMENT.match(node.end_mark.buffer or "", node.end_mark.index)
     parts = re.split(r"(?<=\S)(?=[ \t]+#)", comment[0].rstrip()) if comment else []
     candidates = [*accumulate([str(node.value), *parts])][1:]
     if existing := next((name for name in reversed(candidates) if _path_exists(name)), None):

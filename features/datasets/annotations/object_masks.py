@@ -45,7 +45,7 @@ def read_tracks(path: Path) -> list[AbnormalObject]:
     for number, row in enumerate(sheet.rows):
         try:
             identity, first, last = parse_integers(" ".join(row).split(), "")
-        except (ValueError, DatasetError):
+        except ValueError, DatasetError:
             raise DatasetError(
                 f"{sheet.where(number)}: expected object_id,start,end, found {','.join(row)[:80]!r}"
             ) from None

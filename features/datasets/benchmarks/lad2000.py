@@ -13,7 +13,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
-from typing import Any, ClassVar, Literal, TypeVar
+from typing import Any, ClassVar, Literal
 
 import numpy as np
 from pydantic import Field
@@ -41,7 +41,6 @@ CLASSES = (
     *("Crash", "Crowd", "Destroy", "Drop", "FallIntoWater", "Falling", "Fighting", "Fire", "Hurt", "Loitering"),
     *("Panic", "Thiefing", "Trampled", "Violence"),
 )
-T = TypeVar("T")
 Lad2000Subset = Literal["LAD2000", "shanghaitech", "UCF_Crime", "Avenue", "UCSDPed2", "LV"]
 # (height, width) and frame rate. LAD2000 and LV have videos of many sizes, which does not matter for features.
 SIZE_AND_FPS: Mapping[Lad2000Subset, tuple[tuple[int, int], float]] = {
@@ -191,7 +190,7 @@ class Lad2000(WeakDataset):
         names = [(split, _path_name(name)) for split, name in lines if name]
         return [self._build_entry(split, name, frames.get(name), classes.get(name)) for split, name in names]
 
-    def _read_labels(self, names: Sequence[str], read: Callable[[Any, Path, str], T]) -> dict[str, T]:
+    def _read_labels[T](self, names: Sequence[str], read: Callable[[Any, Path, str], T]) -> dict[str, T]:
         """Read video -> label from the first of these pickles that exists; empty if none does."""
         path = first_file([folder / "GT" for folder in (self.folder, self.options.lists) if folder], names)
         return {} if path is None else {_path_name(name): read(value, path, name) for name, value in _read(path)}

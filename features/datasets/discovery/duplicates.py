@@ -1,19 +1,16 @@
 """The choice among the names of a video that has several, due to linked folders or extracted frames."""
 
 from collections.abc import Callable, Hashable, Iterable, Sequence
-from typing import TypeVar
 
 from features.utils.text.formatting import format_count
 from features.utils.text.layout import and_more
-
-Name = TypeVar("Name", bound=Hashable)
 
 # A benchmark's folder may be a lab's shared copy, so the remedy must leave it as it is.
 ONE_COPY_ADVICE = "set 'root' to a folder that holds, or links to, only one of them"
 EXTRACTED_FRAMES = "extracted frames"
 
 
-def choose_names(
+def choose_names[Name: Hashable](
     duplicates: Iterable[Sequence[Name]],
     split_of: Callable[[Name], str | None],
     rank: Callable[[Name], int] = lambda _: 0,

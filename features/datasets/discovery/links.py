@@ -25,7 +25,7 @@ class Visit:
     path: Path
     real: str
     status: tuple[int, int, int]
-    parent: "Visit | None" = None
+    parent: Visit | None = None
     top: str = ""
     linked: bool = False
 

@@ -45,7 +45,7 @@ def _inspect(path: Path) -> bool:
         category = _CATEGORY_ID.search(start)
         if _COCO_SECTION.search(start) or (category and float(category[1]) == 0):
             return _is_unusual_coco(path.read_text("utf-8-sig"))
-    except (ValueError, TypeError, AttributeError, RecursionError):
+    except ValueError, TypeError, AttributeError, RecursionError:
         pass  # the reader reports damaged files
     return False
 

@@ -78,7 +78,7 @@ def first_entry(path: Path) -> dict[str, Any] | None:
         return {}
     try:
         entry, _ = json.JSONDecoder().raw_decode(inside)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     return entry if isinstance(entry, dict) else None
 

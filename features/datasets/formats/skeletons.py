@@ -25,7 +25,7 @@ class JointOrder:
     sources: tuple[int | None, ...] = tuple(range(len(COCO17)))
 
     @classmethod
-    def from_names(cls, names: Sequence[Any]) -> "JointOrder | None":
+    def from_names(cls, names: Sequence[Any]) -> JointOrder | None:
         """Infer the order from joint names; None if no name is a COCO joint, or a joint is repeated."""
         mapped = [(coco_name(str(name)), index) for index, name in enumerate(names)]
         indices = {name: index for name, index in mapped if name}

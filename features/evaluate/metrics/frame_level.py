@@ -35,7 +35,7 @@ class LabelledFrames:
     scores: np.ndarray
 
     @classmethod
-    def known(cls, labels: np.ndarray, scores: np.ndarray) -> "LabelledFrames":
+    def known(cls, labels: np.ndarray, scores: np.ndarray) -> LabelledFrames:
         """Keep only the frames whose label is known."""
         keep = labels != UNKNOWN_LABEL
         return cls(labels[keep], scores[keep])
@@ -50,7 +50,7 @@ class LabelledFrames:
         return "" if self.labels.any() else "only normal frames"
 
     @cached_property
-    def _ranked(self) -> "_Ranked":
+    def _ranked(self) -> _Ranked:
         """The frames of each class at each distinct score. A clip's frames share a score, and are sorted as one."""
         labels, scores = self.labels, self.scores
         changes = np.ones(len(labels), bool)
@@ -84,7 +84,7 @@ class _Ranked(NamedTuple):
     frames: np.ndarray
 
     @classmethod
-    def of(cls, scores: np.ndarray, abnormal: np.ndarray, frames: np.ndarray, presorted: bool = False) -> "_Ranked":
+    def of(cls, scores: np.ndarray, abnormal: np.ndarray, frames: np.ndarray, presorted: bool = False) -> _Ranked:
         """Sort counts by score, and add up those of equal scores. `presorted` ones have a few ascending stretches."""
         if not len(scores):
             return cls(scores, abnormal, frames)
@@ -98,7 +98,7 @@ class _Ranked(NamedTuple):
         return cls(scores[starts], np.add.reduceat(abnormal, starts), np.add.reduceat(frames, starts))
 
     @classmethod
-    def pooled(cls, parts: Iterable["_Ranked"], presorted: bool = False) -> "_Ranked":
+    def pooled(cls, parts: Iterable[_Ranked], presorted: bool = False) -> _Ranked:
         """Rank the frames of several parts together."""
         empty = cls(np.zeros(0), np.zeros(0, np.int64), np.zeros(0, np.int64))
         scores, abnormal, frames = map(np.concatenate, zip(empty, *parts, strict=True))

@@ -360,7 +360,9 @@ def _system_metrics(
         scores = np.split(
             _fill_unscored(np.concatenate([row for name in labels for row in predictions.cells[name]])), ends
         )
-        metrics |= cell_metrics(dict(zip(labels, map(LabelledFrames, labels.values(), scores), strict=True)))
+        metrics |= cell_metrics(
+            dict(zip(labels, map(LabelledFrames, labels.values(), scores, strict=True), strict=True))
+        )
         attention = predictions.attention
         metrics["attention"] = (
             MetricValue(float(np.mean(attention))) if attention else MetricValue(None, "no attention maps")

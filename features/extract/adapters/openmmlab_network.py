@@ -175,7 +175,7 @@ def _import_coco_tools() -> None:
     """Substitute pycocotools if xtcocotools, which mmpose imports, fails: its wheels are built for NumPy 1."""
     try:
         importlib.import_module("xtcocotools.mask")
-    except (ImportError, ValueError):
+    except ImportError, ValueError:
         for part in ("", ".coco", ".cocoeval", ".mask"):
             sys.modules[f"xtcocotools{part}"] = importlib.import_module(f"pycocotools{part}")
 

@@ -57,7 +57,7 @@ def resolve_timm_model(
             f"{what} needs the option 'model'; set it to a timm model name, e.g. resnet50.a1_in1k, or a folder"
         )
     folder, config = find_timm_model(name.removeprefix(HUB_PREFIX), parameters.get("weights") is None, context.weights)
-    preprocessing = DEFAULT_PREPROCESSING | {
+    preprocessing: dict[str, Any] = DEFAULT_PREPROCESSING | {
         name: value for name, value in config["pretrained_cfg"].items() if value is not None
     }
     fields = {"model": config["architecture"], "arguments": config.get("model_args") or {}, "release": timm_version()}

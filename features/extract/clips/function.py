@@ -128,7 +128,7 @@ class FunctionBackend(ClipBackend):
         """Return the rule that determines the clip count."""
         return {"clip_rule": self._rule}
 
-    def _batches(self, cuts: ClipIndices, video: VideoInput) -> Generator[np.ndarray, None, None]:
+    def _batches(self, cuts: ClipIndices, video: VideoInput) -> Generator[np.ndarray]:
         """Yield uint8 batches (n, length, height, width, 3), holding only the frames of one batch and one clip."""
         frames = self._frames(cuts, video)
         held = dict[int, np.ndarray]()
@@ -146,7 +146,7 @@ class FunctionBackend(ClipBackend):
                     batch = []
             next(frames, None)  # the decoder checks the frame count at the end
 
-    def _frames(self, cuts: ClipIndices, video: VideoInput) -> Generator[tuple[int, np.ndarray], None, None]:
+    def _frames(self, cuts: ClipIndices, video: VideoInput) -> Generator[tuple[int, np.ndarray]]:
         """Yield the number and the pixels of each frame that a clip uses."""
         resize = self.recipe.resize
         rows = min(16, max(1, BLOCK_BYTES // (video.height * video.width * 3)))

@@ -62,7 +62,7 @@ class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor, RowPerObject):
         return {"preset": name}
 
     @classmethod
-    def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "CubesRecipe":
+    def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> CubesRecipe:
         """Build the recipe from a preset name or a mapping such as `{preset: lbrspr, with_flow: false}`.
 
         Flow cubes are included if the config has the `flow` feature, unless `with_flow` is false.

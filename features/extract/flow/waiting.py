@@ -2,14 +2,13 @@
 
 import logging
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 from weakref import WeakSet
 
 from features.extract.runtime.offload import may_lack_memory, offload, restore
 
 LOGGER = logging.getLogger(__name__)
-ResultT = TypeVar("ResultT")
-_ON_DEVICE: WeakSet["WaitingEncoding"] = WeakSet()
+_ON_DEVICE: WeakSet[WaitingEncoding] = WeakSet()
 
 
 class WaitingEncoding:
@@ -38,7 +37,7 @@ class WaitingEncoding:
         _ON_DEVICE.discard(self)
 
 
-def retry_with_offloading(compute: Callable[[], ResultT]) -> ResultT:
+def retry_with_offloading[ResultT](compute: Callable[[], ResultT]) -> ResultT:
     """Call `compute`. If it runs out of memory, move all videos' encodings to the host, and call it again.
 
     Halving the batch would not do: it restarts only the video that failed, while the others keep their memory.

@@ -56,7 +56,7 @@ class MapsRecipe(FrameBasedRecipe):
         return parse_entry("maps", name, ())
 
     @classmethod
-    def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "MapsRecipe":
+    def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> MapsRecipe:
         """Build the recipe from a backend name or a mapping such as `{backend: timm, model: resnet18.a1_in1k}`."""
         entry = {"backend": "mobilenet", **parse_entry("maps", choice, ())}
         backend: type[MapsRecipe] = find("maps", str(entry.pop("backend")))

@@ -51,7 +51,7 @@ def gated_velocities(
         (camera,), (speed,) = estimate_camera_motion(velocities[None])
         if speed > MIN_CAMERA_SPEED and _confirms_camera(previous, current, camera * scale, change):
             background = camera
-    return np.where(moving, velocities, background)
+    return np.asarray(np.where(moving, velocities, background))
 
 
 def _exceeds(change: np.ndarray, noise: np.ndarray) -> np.ndarray:

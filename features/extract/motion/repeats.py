@@ -34,7 +34,7 @@ class Step:
         """The norm of the velocities that were measured in this frame."""
         return float(np.linalg.norm(self.velocities)) if self.elapsed else 0.0
 
-    def continues(self, earlier: "Step") -> bool:
+    def continues(self, earlier: Step) -> bool:
         """Return whether both frames move in the same direction, and are close enough for one cycle."""
         norms = self.amount * earlier.amount
         if not norms or self.seconds - earlier.seconds > MAX_CYCLE_SECONDS:

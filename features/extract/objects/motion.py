@@ -35,7 +35,7 @@ class FrameSteps:
     factors: np.ndarray
 
     @classmethod
-    def between(cls, seconds: np.ndarray, rate: float) -> "FrameSteps":
+    def between(cls, seconds: np.ndarray, rate: float) -> FrameSteps:
         """Compute the steps from the time at which each frame's image first appears. Times may repeat."""
         _, first, image = np.unique(seconds, return_index=True, return_inverse=True)
         to = first[np.maximum(image, min(1, len(first) - 1))]

@@ -63,7 +63,7 @@ class PatchesRecipe(FeatureRecipe):
         return {}
 
     @classmethod
-    def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "PatchesRecipe":
+    def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> PatchesRecipe:
         """Build the recipe from `dinov2` or a mapping such as `{model: facebook/dinov2-base}`."""
         entry = {"model": DEFAULT_MODEL, **(cls._expand_name(choice) if isinstance(choice, str) else choice)}
         require_known(PATCHES, entry, [name for name in cls.model_fields if name != "motion"])

@@ -93,7 +93,7 @@ class PersonLabelsRecipe(PlainRecipe, FeatureRecipe, Extractor, RowPerObject):
         return {"rule": name}
 
     @classmethod
-    def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "PersonLabelsRecipe":
+    def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> PersonLabelsRecipe:
         """Build the recipe from `inclusive`, `published`, or a mapping with `rule`."""
         entry = cls._expand_name(choice) if isinstance(choice, str) else dict(choice)
         if "poses" not in context.recipes:

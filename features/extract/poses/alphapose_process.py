@@ -91,7 +91,7 @@ def _is_running_in(group: int, process: psutil.Process) -> bool:
     """Return whether a process belongs to the group and is running. Zombies do not count."""
     try:
         return os.getpgid(process.pid) == group and process.status() != psutil.STATUS_ZOMBIE
-    except (OSError, psutil.Error):
+    except OSError, psutil.Error:
         return False
 
 

@@ -44,7 +44,7 @@ class PosesRecipe(FrameBasedRecipe, RowPerObject):
         return {"backend": "onnx", "weights": name} if name.endswith(".onnx") else parse_entry("poses", name, PRESETS)
 
     @classmethod
-    def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "PosesRecipe":
+    def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> PosesRecipe:
         """Build the recipe from a preset, a backend, an ONNX file, or a mapping with a preset or backend."""
         if isinstance(choice, str) and choice.endswith(".onnx"):
             choice = cls._expand_name(choice)

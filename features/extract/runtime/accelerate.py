@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from copy import deepcopy
-from typing import TypeVar, cast
+from typing import cast
 
 import torch
 from torch import Tensor, nn
@@ -11,13 +11,11 @@ from torch import Tensor, nn
 from features.extract.runtime.devices import Precision
 from features.extract.runtime.layers import faster_layer
 
-ModuleT = TypeVar("ModuleT", bound=nn.Module)
-
 # Feature map size (time x height x width) above which a single clip fills a core's cache.
 LARGE_MAP_SIZE = 2000
 
 
-def optimize_for_inference(network: ModuleT, precision: Precision = "float32") -> ModuleT:
+def optimize_for_inference[ModuleT: nn.Module](network: ModuleT, precision: Precision = "float32") -> ModuleT:
     """Return an optimised copy of a network, in evaluation mode on the same device. It cannot load a state dict.
 
     BatchNorm is folded into the preceding convolution. On a CPU, layers are replaced using `faster_layer`, and an

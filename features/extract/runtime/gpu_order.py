@@ -34,7 +34,7 @@ def list_gpus(files: int) -> list[Gpu]:
         uuids = subprocess.run(
             command, capture_output=True, text=True, timeout=LISTING_SECONDS, check=True
         ).stdout.split()
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         uuids = [""] * files
     entries = os.environ[VARIABLE].split(",") if VARIABLE in os.environ else [*map(str, range(len(uuids)))]
     return [Gpu(number, entry.strip(), uuids[number]) for number, entry in enumerate(entries[: len(uuids)])]

@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Callable, Iterable, Mapping
-from typing import TypeVar
 
 import numpy as np
 import torch
@@ -15,12 +14,10 @@ from features.extract.runtime.devices import INFERENCE_TIMER, Precision, inferen
 from features.extract.runtime.packed import PackedBatch
 from features.recipe import Weights
 
-NetworkT = TypeVar("NetworkT", bound=nn.Module)
-ValueT = TypeVar("ValueT")
 StateDict = Mapping[str, Tensor]
 
 
-def build_network(
+def build_network[NetworkT: nn.Module](
     make: Callable[[], NetworkT],
     weights: Weights | None,
     seed: int,
@@ -34,7 +31,7 @@ def build_network(
     return init_random(make, seed) if weights is None else load_parameters(make(), read(weights), weights.name, what)
 
 
-def load_parameters(network: NetworkT, parameters: StateDict, name: str, what: str) -> NetworkT:
+def load_parameters[NetworkT: nn.Module](network: NetworkT, parameters: StateDict, name: str, what: str) -> NetworkT:
     """Load a state dict strictly and return the network in evaluation mode.
 
     BatchNorm's `num_batches_tracked` may be missing, since it does not affect the output.
@@ -61,7 +58,7 @@ def rename_parameter(name: str, rules: Iterable[tuple[str, str]]) -> str:
     return name
 
 
-def init_random(make: Callable[[], NetworkT], seed: int) -> NetworkT:
+def init_random[NetworkT: nn.Module](make: Callable[[], NetworkT], seed: int) -> NetworkT:
     """Build a randomly initialised network in evaluation mode, reproducibly from `seed`.
 
     3D convolutions use He initialisation (He et al., ICCV 2015), so that activations neither vanish nor explode.

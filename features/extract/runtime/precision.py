@@ -9,13 +9,12 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import cache
-from typing import Annotated, Any, Literal, TypeVar
+from typing import Annotated, Any, Literal
 
 from pydantic import Field
 
 from features.utils.process.system import CPU_INFO
 
-ValueT = TypeVar("ValueT")
 CUDNN_FLAGS = {"enabled": True, "benchmark": False, "deterministic": True}
 # The option of a network without autocast. Its default is in no key.
 Float32Precision = Annotated[Literal["float32", "tf32"], Field(exclude_if=lambda precision: precision == "float32")]
@@ -83,7 +82,7 @@ def _apply(cudnn: Any, flags: dict[str, bool], matmul: str) -> None:
     torch.set_float32_matmul_precision(matmul)
 
 
-def _read_older_flag(getter: Callable[[], ValueT], if_mixed: ValueT) -> ValueT:
+def _read_older_flag[ValueT](getter: Callable[[], ValueT], if_mixed: ValueT) -> ValueT:
     """Return a flag's value, or `if_mixed` if torch rejects the getter because `fp32_precision` disagrees."""
     try:
         return getter()

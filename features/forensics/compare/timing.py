@@ -164,7 +164,7 @@ class ScoredTimeMap:
     score: float
     on: Callable[[np.ndarray], np.ndarray] = field(repr=False)
 
-    def above(self, other: "ScoredTimeMap") -> Estimate:
+    def above(self, other: ScoredTimeMap) -> Estimate:
         """Return the score gain over another hypothesis, on the rows that both cover."""
         rows = np.intersect1d(self.guess.rows, other.guess.rows)
         if len(rows) < MIN_ROWS:

@@ -56,7 +56,7 @@ class ClipComparison:
         """Whether the values of the two sets can be compared channel by channel."""
         return self.evidence == "numbers" or (self.channels is not None and self.channels.same)
 
-    def with_values(self, one: np.ndarray, other: np.ndarray) -> "ClipComparison":
+    def with_values(self, one: np.ndarray, other: np.ndarray) -> ClipComparison:
         """Return a copy with the agreement of the two sets' values (clips, crops, channels)."""
         parts = tuple(measure_agreement(half.of(one), half.of(other)) for half in channel_halves(one.shape[2]))
         normalisation = {self.one: _detect_normalisation(one), self.other: _detect_normalisation(other)}

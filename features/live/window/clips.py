@@ -100,8 +100,8 @@ class ClipRows(KeptFeature):
     def scorable(self, context: ScoreContext) -> int:
         """Return the first frame that a clip without its later context covers, or may be the nearest to."""
         complete = max(0, len(self._rows[START]) - context.after)
-        covered = self._rows[STOP][:complete].max(initial=0)
-        return int(min(covered, self._grid.next_start, *self._rows[START][complete:]))
+        covered = int(self._rows[STOP][:complete].max(initial=0))
+        return int(self._rows[START][complete:].min(initial=min(covered, self._grid.next_start)))
 
     def context_start(self, frame: int, context: ScoreContext) -> int:
         """Return the start of the first clip of the context. A frame between clips may take the earlier one's score."""

@@ -55,7 +55,7 @@ class KeptFeature(ABC):
     done  the number of frames that can be written
     """
 
-    def __init__(self, kind: str, scorer: LiveScorer, frames: FrameBuffer, upstream: Sequence["KeptFeature"]) -> None:
+    def __init__(self, kind: str, scorer: LiveScorer, frames: FrameBuffer, upstream: Sequence[KeptFeature]) -> None:
         self.done = 0
         self.upstream = upstream
         self._recipe = scorer.recipes[kind]

@@ -18,7 +18,7 @@ class VelocityGmm:
     covariances: np.ndarray
 
     @classmethod
-    def of(cls, values: np.ndarray, components: int, regularisation: float, seed: int) -> "VelocityGmm":
+    def of(cls, values: np.ndarray, components: int, regularisation: float, seed: int) -> VelocityGmm:
         """Fit a GMM to values (n, d), with at most one component per distinct value.
 
         `regularisation` is added to each variance.
@@ -68,14 +68,14 @@ class ScoreScaler:
     high: float
 
     @classmethod
-    def of(cls, scores: np.ndarray, percentile: float) -> "ScoreScaler":
+    def of(cls, scores: np.ndarray, percentile: float) -> ScoreScaler:
         """Fit the range from the minimum of the normal scores (n,) to the given percentile."""
         low, high = float(scores.min()), float(np.percentile(scores, percentile))
         return cls(low, high if high > low else low + 1)
 
     def __call__(self, scores: np.ndarray) -> np.ndarray:
         """Scale scores, returning float64 of the same shape."""
-        return (scores - self.low) / (self.high - self.low)
+        return np.asarray((scores - self.low) / (self.high - self.low))
 
 
 def max_per_frame(scores: np.ndarray, frames: np.ndarray, count: int, without: float) -> np.ndarray:

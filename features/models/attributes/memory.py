@@ -44,7 +44,7 @@ class HoldoutGroups:
     first: int = 0
 
     @classmethod
-    def of(cls, videos: Sequence[Features]) -> "HoldoutGroups":
+    def of(cls, videos: Sequence[Features]) -> HoldoutGroups:
         """Make one group per video with objects. A single video is split between its first and last object.
 
         There are at least 4 parts, each at most one minute long.

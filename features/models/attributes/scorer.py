@@ -31,7 +31,7 @@ class AttributeScorer:
     mixture: VelocityGmm | None
 
     @classmethod
-    def of(cls, recipe: AttributesRecipe, known: Mapping[str, MemoryBank]) -> "AttributeScorer":
+    def of(cls, recipe: AttributesRecipe, known: Mapping[str, MemoryBank]) -> AttributeScorer:
         """Fit a scorer. The scales come from the scores of the bank's own objects; see `score_bank`."""
         mixture = _fit_velocity_gmm(recipe, known)
         own = score_bank(known, mixture)
@@ -79,7 +79,7 @@ class AttributeScorer:
             name: 0.0 if self.recipe.clipped else float(scale(np.zeros(1))[0]) for name, scale in self.scales.items()
         }
 
-    def leaving_out(self, group: int) -> "AttributeScorer":
+    def leaving_out(self, group: int) -> AttributeScorer:
         """Return a scorer with one group removed from the memory banks, and the same scales."""
         others = {
             name: MemoryBank(k.values[k.groups != group], k.groups[k.groups != group]) for name, k in self.known.items()

@@ -7,11 +7,9 @@ import mmap
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from typing import TypeVar
 
 import numpy as np
 
-BatchT = TypeVar("BatchT")
 # Linux shortens a request to the disk's readahead, which by default is this long.
 REQUEST_BYTES = 128 * 1024
 
@@ -30,7 +28,7 @@ def request_rows(array: np.ndarray | None, rows: np.ndarray) -> None:
                 mapping.madvise(mmap.MADV_WILLNEED, first, min(REQUEST_BYTES, stop - first))
 
 
-def read_ahead(read: Callable[[np.ndarray], BatchT], steps: Iterable[np.ndarray]) -> Iterator[BatchT]:
+def read_ahead[BatchT](read: Callable[[np.ndarray], BatchT], steps: Iterable[np.ndarray]) -> Iterator[BatchT]:
     """Yield `read(rows)` for each step in order, while a thread reads the next one."""
     with ThreadPoolExecutor(1) as pool:
         reading = (pool.submit(read, rows) for rows in steps)

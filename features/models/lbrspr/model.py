@@ -39,7 +39,7 @@ class ErrorStatistics:
     deviation: float
 
     @classmethod
-    def of(cls, scores: np.ndarray) -> "ErrorStatistics":
+    def of(cls, scores: np.ndarray) -> ErrorStatistics:
         """Compute the statistics of training errors (n,)."""
         mean = float(scores.mean(dtype=np.float64))
         deviation = float(scores.std(dtype=np.float64))

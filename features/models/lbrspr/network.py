@@ -5,7 +5,6 @@ same frames. Neither has skip connections; the bottleneck is 4x4 with 256 channe
 """
 
 from collections import OrderedDict
-from typing import cast
 
 import torch
 from torch import Tensor, nn
@@ -93,7 +92,7 @@ class AutoEncoderRunner:
         self.device = device
         network.to(device)
         # Convolutions are fastest with channels last.
-        self.network = cast(AutoEncoders, network.to(memory_format=torch.channels_last)).train()  # type: ignore[call-overload]
+        self.network = network.to(memory_format=torch.channels_last).train()
         self._precision = precision
 
     def train_errors(self, frames: Tensor, flow: Tensor | None) -> CubeErrors:

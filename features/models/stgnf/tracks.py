@@ -30,7 +30,7 @@ class PoseTrack:
     def __len__(self) -> int:
         return len(self.frames)
 
-    def at(self, rows: np.ndarray) -> "PoseTrack":
+    def at(self, rows: np.ndarray) -> PoseTrack:
         """Return the track restricted to the indices `rows`."""
         return replace(
             self, frames=self.frames[rows], joints=self.joints[rows], boxes=self.boxes[rows], rows=self.rows[rows]

@@ -94,7 +94,7 @@ class CameraFeedback:
     cues: Mapping[str, tuple[Area, ...]] = field(default_factory=dict)
 
     @classmethod
-    def before(cls, sources: Collection[str], marks: Iterable[Mark]) -> "CameraFeedback":
+    def before(cls, sources: Collection[str], marks: Iterable[Mark]) -> CameraFeedback:
         """Collect the marks for the camera that recorded the videos `sources` (SHA-256)."""
         matching = [mark for mark in marks if mark.camera in sources]
         speeds = tuple(area for mark in matching for area in mark.speeds)

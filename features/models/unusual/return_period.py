@@ -39,8 +39,8 @@ class ReturnPeriodModel:
 
     @classmethod
     def of(
-        cls, amounts: Iterable[np.ndarray], prior: "ReturnPeriodModel | None" = None, evidence: float = np.inf
-    ) -> "ReturnPeriodModel":
+        cls, amounts: Iterable[np.ndarray], prior: ReturnPeriodModel | None = None, evidence: float = np.inf
+    ) -> ReturnPeriodModel:
         """Fit the model to the per-second maxima of several stretches of held-out normal footage.
 
         `prior` is the cue's tail for any camera, and its `seconds` say how much footage it is worth. That weight only

@@ -43,7 +43,7 @@ class Detector:
     mark_above: float | None = None
     ignore: tuple[str, ...] = ()
 
-    def without_camera_names(self) -> "Detector":
+    def without_camera_names(self) -> Detector:
         """Return a copy that recognises cameras by their view, for footage without the dataset's camera names."""
         return replace(self, cameras=[replace(each, camera=replace(each.camera, name="")) for each in self.cameras])
 

@@ -77,14 +77,14 @@ class Checkpoints:
         """The shell command after which the next attempt resumes from this work that was set aside."""
         return f"touch {quote_shell(os.path.relpath(self._marker))}"
 
-    def earlier(self) -> "list[Checkpoints]":
+    def earlier(self) -> list[Checkpoints]:
         """List the work of this training that was set aside, oldest first."""
         jobs = sorted(
             self.folder.parent.glob(f"{self.folder.name}.earlier-*.job"), key=lambda job: (len(job.name), job)
         )
         return [Checkpoints(job.with_suffix("")) for job in jobs if job.with_suffix("").is_dir()]
 
-    def requested(self) -> "Checkpoints | None":
+    def requested(self) -> Checkpoints | None:
         """Return the earlier work that the user has asked to resume from."""
         return next((each for each in self.earlier() if each._marker.exists()), None)
 
@@ -92,7 +92,7 @@ class Checkpoints:
         """Return whether an earlier attempt has left anything to resume from."""
         return self.finished.exists() or any(names for _, _, names in os.walk(self.folder))
 
-    def with_folds(self) -> "list[Checkpoints]":
+    def with_folds(self) -> list[Checkpoints]:
         """Return these checkpoints and those of each fold in them."""
         return [self, *(Checkpoints(fold) for fold in self.folder.glob("fold-*") if not fold.suffix)]
 
@@ -171,7 +171,7 @@ class Checkpoints:
         make_folder(self.job_folder)
         return FitFiles(self.journal, code)
 
-    def _set_aside(self) -> "Checkpoints":
+    def _set_aside(self) -> Checkpoints:
         names = (self.folder.with_name(f"{self.folder.name}.earlier-{number}") for number in count(1))
         aside = next(each for each in map(Checkpoints, names) if not (each.folder.exists() or each.job_folder.exists()))
         make_folder(self.job_folder)
@@ -180,7 +180,7 @@ class Checkpoints:
         make_folder(self.folder)
         return aside
 
-    def _restore(self, earlier: "Checkpoints") -> None:
+    def _restore(self, earlier: Checkpoints) -> None:
         """Take up work that was set aside. Any that was done since is set aside in turn."""
         if self.has_work():
             self._set_aside()

@@ -65,7 +65,7 @@ class Instance:
         attributes = getattr(self.value, "__dict__", {})
         self.texts.update({name: each for name, each in attributes.items() if isinstance(each, str | PurePath)})
 
-    def unconstructed(self) -> "Instance":
+    def unconstructed(self) -> Instance:
         """Return an instance with only the `texts`. All other attributes differ from it, and so are stored whole."""
         cls: Any = type(self.value)
         with self.code.running():
@@ -108,7 +108,7 @@ class FitEffects:
         code.import_modules(self.modules)
         return Patch(self.blobs, code.modules(), code.device)
 
-    def selected(self, restore: str) -> "FitEffects":
+    def selected(self, restore: str) -> FitEffects:
         """Return the changes for a `FitCheck.restore`."""
         if restore == "failed":  # any use of a suspect must raise
             return replace(self, changes=[*self.changes, *(["lose", at, describe_place(at)] for at in self.opaque)])
@@ -163,7 +163,7 @@ class FitEffects:
         out.note(**{VERSION: FORMAT_VERSION})
 
     @classmethod
-    def read(cls, model: Artifact, state: Mapping[str, np.ndarray]) -> "FitEffects":
+    def read(cls, model: Artifact, state: Mapping[str, np.ndarray]) -> FitEffects:
         """Read what `write` has stored. Raises Newer if a later version has."""
         if (version := model.meta["statistics"].get(VERSION, 1)) != FORMAT_VERSION:
             raise Newer(
@@ -237,7 +237,7 @@ class FitCheck:
         return {CHECK: {"recipe": self.recipe, "restore": self.restore}} | ({FILES: self.files} if self.files else {})
 
     @classmethod
-    def read(cls, statistics: Mapping[str, Any], recipe: str) -> "FitCheck":
+    def read(cls, statistics: Mapping[str, Any], recipe: str) -> FitCheck:
         """Read a model's check. A model without the record has `score` in its key, and was stored only if it passed."""
         record = statistics.get(CHECK, {"recipe": recipe, "restore": "all"})
         return cls(record["recipe"], record["restore"], statistics.get(FILES, {}))

@@ -78,7 +78,7 @@ class FitOutcome:
         out.note(state=listed, **self.statistics)
 
     @classmethod
-    def read(cls, model: Artifact) -> "FitOutcome":
+    def read(cls, model: Artifact) -> FitOutcome:
         """Read a model."""
         statistics = model.meta["statistics"]
         arrays = {
@@ -95,12 +95,12 @@ class FitOutcome:
             np.savez(stream, np.frombuffer(head, np.uint8), *self.arrays.values(), *self.effects.blobs)
 
     @classmethod
-    def load(cls, file: Path) -> "FitOutcome | None":
+    def load(cls, file: Path) -> FitOutcome | None:
         """Read the file of `save`; None if it is missing or damaged."""
         try:
             with file.open("rb") as stream, np.load(stream) as archive:  # NumPy leaves a damaged file open
                 head, *data = (archive[f"arr_{number}"] for number in range(len(archive.files)))
-        except (OSError, ValueError, EOFError, zipfile.BadZipFile):
+        except OSError, ValueError, EOFError, zipfile.BadZipFile:
             return None
         names, effects, statistics = json.loads(head.tobytes())
         return cls(dict(zip(names, data, strict=False)), FitEffects(blobs=data[len(names) :], **effects), statistics)

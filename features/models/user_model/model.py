@@ -49,6 +49,7 @@ from features.store.store import software_versions
 from features.user_code.hashing.training_code import score_disabled
 from features.user_code.object_graph.nodes import find_lost_value, is_tensor
 from features.user_code.provenance import code_metadata
+from features.user_code.signatures import read_parameters
 
 LOGGER = logging.getLogger(__name__)
 
@@ -262,7 +263,7 @@ class UserClassModel(Model[UserClassRecipe]):
 
 def _takes_only_video(score: Callable[..., Any], has_fit: bool) -> bool:
     """Return whether a method is `score(video)` rather than `score(state, video)`."""
-    parameters = [each for name, each in inspect.signature(score).parameters.items() if name not in ("device", "seed")]
+    parameters = [each for name, each in read_parameters(score).items() if name not in ("device", "seed")]
     required = [each for each in parameters if each.default is each.empty]
     if not has_fit and len(required) == 1:
         return True
@@ -289,7 +290,7 @@ def _supply(
 ) -> Callable[..., Any]:
     """Bind `log`, `checkpoints` and `validation`, unless a default such as `log=False` shows another meaning."""
     supplied: dict[str, Any] = {"validation": validation} if validation else {}
-    for name, parameter in inspect.signature(fit).parameters.items():
+    for name, parameter in read_parameters(fit).items():
         unset = parameter.default is parameter.empty or parameter.default is None
         if name == "log" and (unset or callable(parameter.default)):
             supplied[name] = log

@@ -12,6 +12,7 @@ from features.models.user_model.checkpoints import Checkpoints
 from features.models.user_model.fit_effects import NotRestored
 from features.models.user_model.recipe import UserClassRecipe
 from features.store.artifact import Artifact
+from features.user_code.signatures import read_parameters
 
 BORROWED = "borrowed_checkpoints"  # a statistic of a model: the other trainings whose checkpoints its `fit` read
 _TRAINING = re.compile(r"checkpoints/([0-9a-f]{64}(?:/fold-\d+)?(?:\.earlier-\d+)?)")
@@ -19,7 +20,7 @@ _TRAINING = re.compile(r"checkpoints/([0-9a-f]{64}(?:/fold-\d+)?(?:\.earlier-\d+
 
 def checkpoints_parameter(score: Callable[..., Any]) -> inspect.Parameter | None:
     """Return the parameter `checkpoints`, unless it is the state, or its default shows another meaning."""
-    for parameter in list(inspect.signature(score).parameters.values())[1:]:
+    for parameter in list(read_parameters(score).values())[1:]:
         if parameter.name == "checkpoints" and (parameter.default is None or parameter.default is parameter.empty):
             return parameter
     return None

@@ -250,7 +250,7 @@ def write_scores(
     if objects:
         out.note(**{EMPTY_FRAME_SCORE: lowest})
         if isinstance(folds := cast(object, out), ConcatScoresWriter):
-            folds.mark_empty(np.concatenate([*map(_empty_frames, videos, results)]))
+            folds.mark_empty(np.concatenate([*map(_empty_frames, videos, results, strict=True)]))
 
 
 def _empty_frames(video: Features, result: np.ndarray | ScoredObjects) -> np.ndarray:

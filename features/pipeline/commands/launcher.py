@@ -206,7 +206,7 @@ def _videos_done(plan: Plan, rule: str, batch: Batch) -> float:
         return max(1, batch.videos)
     try:
         done, total = (plan.folder / PROGRESS_FOLDER / f"{rule}-{batch.id}").read_text().split()
-    except (FileNotFoundError, ValueError):
+    except FileNotFoundError, ValueError:
         return 0.0
     return max(1, batch.videos) * int(done) / max(1, int(total))
 

@@ -19,7 +19,7 @@ class SourceFrames:
     index: VideoIndex | None = None
 
     @classmethod
-    def from_store(cls, library: Library, video: str, source: str | None) -> "SourceFrames":
+    def from_store(cls, library: Library, video: str, source: str | None) -> SourceFrames:
         """Look up the frames of the video whose sha256 is `source`."""
         return cls(video, open_scan_cache(library.store).index_by_digest(source) if source else None)
 

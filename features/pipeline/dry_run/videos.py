@@ -95,7 +95,7 @@ class VideoChanges:
         """Video ID -> row of metadata, for the videos that could be read. Early versions stored none."""
         try:
             rows = json.loads(self._manifest.facts.get(self._dataset, "{}"))
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return {}
         items = rows.items() if isinstance(rows, dict) else ()
         return {video: row for video, row in items if _is_video_row(row)}
@@ -207,7 +207,7 @@ class VideoChanges:
             if _are_same_unsampled(native, stored):
                 return False
             sampled = frame_labels(run, row)
-        except (FeaturesError, IndexError):  # the labels no longer fit the video, which the survey reports
+        except FeaturesError, IndexError:  # the labels no longer fit the video, which the survey reports
             return True
         return sampled is None or encode_runs(sampled) != stored
 

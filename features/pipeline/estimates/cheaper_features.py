@@ -69,6 +69,6 @@ def _resolves(run: Run, kind: str, entry: str) -> bool:
         features: dict[str, Any] = {**run.config.features, kind: yaml.safe_load(entry)}
         with allow_missing_weights():
             resolve(run.config.model_copy(update={"features": features}), run.dataset.name)
-    except (FeaturesError, yaml.YAMLError):
+    except FeaturesError, yaml.YAMLError:
         return False
     return True

@@ -70,4 +70,5 @@ def _measure(path: Path, users: int) -> np.ndarray:
     except OSError:  # the index reports it
         return np.zeros(4)
     is_array = path.suffix.lower() in ARRAY_SUFFIXES
-    return np.array([1, status.st_size * is_array, status.st_size * (not is_array), S_ISDIR(status.st_mode)]) / users
+    counts = [1, status.st_size * is_array, status.st_size * (not is_array), S_ISDIR(status.st_mode)]
+    return np.asarray(counts) / np.float64(users)

@@ -34,7 +34,7 @@ class RowCount:
     rows: float = 0.0
     nonempty_videos: float = 0.0
 
-    def __add__(self, other: "RowCount") -> "RowCount":
+    def __add__(self, other: RowCount) -> RowCount:
         return RowCount(self.rows + other.rows, self.nonempty_videos + other.nonempty_videos)
 
 

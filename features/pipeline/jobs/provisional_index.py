@@ -7,7 +7,6 @@ contradicts the packets.
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
 
 from features.datasets.base import Video
 from features.datasets.precomputed.boxes import video_input_digests
@@ -22,8 +21,6 @@ from features.video.decoder import DecoderLimits
 from features.video.index import IndexMismatch, VideoIndex, describe_defects
 from features.video.scan import ScanCache
 from features.video.scan_cache.signature import require_same_signature, signature_of
-
-Result = TypeVar("Result")
 
 # With `index: auto`, smaller videos are decoded by the `index` job, which takes about two seconds at most.
 MIN_PIXELS = 10**9
@@ -73,7 +70,7 @@ def _confirmed_marker(checksum_cache: Path, index: VideoIndex) -> Path:
     return checksum_cache / f"{index.digest}.confirmed"
 
 
-def with_final_index(
+def with_final_index[Result](
     compute: Callable[[VideoIndex], Result], plan: Plan, scans: ScanCache, video: Video, index: VideoIndex
 ) -> Result:
     """Call `compute` with a video's index. If that is provisional and wrong, decode the video and call it again.

@@ -40,7 +40,7 @@ class StoredScoreCache:
         others = [*dict.fromkeys(each.camera for each in videos if each.camera not in self._trained_cameras)]
         cameras = [str(others.index(each.camera)) if each.camera in others else each.camera for each in videos]
         # The videos are numbered, because a key sorts its inputs.
-        ordered = [f"{number:08x}{each}" for number, each in enumerate(map(self._digest, videos, cameras))]
+        ordered = [f"{number:08x}{each}" for number, each in enumerate(map(self._digest, videos, cameras, strict=True))]
         inputs = {"model": self._model, **self._keys[video.source], "context": artifact_key(self._model, ordered)}
         return Part(self._stage.scores, inputs, video.id)
 

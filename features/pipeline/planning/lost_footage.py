@@ -56,5 +56,5 @@ def _readable_digests(folder: str, run: Run) -> set[str]:
         listed = listed_with_validation(config, open_dataset(config))
         readable = [video for video in listed if os.access(video.path, os.R_OK)]
         return set(lookup_videos(scan_cache_for(config, run.store), readable, roles=()).digests)
-    except (FeaturesError, OSError, ValueError):
+    except FeaturesError, OSError, ValueError:
         return set()

@@ -118,7 +118,7 @@ def _read_record(path: Path) -> dict[str, tuple[str, list[str]]]:
     try:
         entries = json.loads(path.read_bytes()).items()
         return {name: (digest, [*map(str, receipts)]) for name, (digest, receipts) in entries}
-    except (OSError, ValueError, TypeError, AttributeError):
+    except OSError, ValueError, TypeError, AttributeError:
         return {}
 
 

@@ -42,7 +42,7 @@ class Import:
         """The environment variable that passes this import's plan folder to jobs."""
         return f"{PLAN_VARIABLE}_{self.id.upper()}"
 
-    def continues(self, earlier: "Import") -> bool:
+    def continues(self, earlier: Import) -> bool:
         """Return whether this statement adds or modifies rules of an earlier one, and so needs the same plan.
 
         Snakemake reads a module's Snakefile again for each `use rule`.

@@ -91,6 +91,6 @@ def _restore_spelling(read: Any, typed: Any) -> Any:
     if isinstance(read, Mapping) and isinstance(typed, Mapping):
         return {name: _restore_spelling(value, typed.get(name)) for name, value in read.items()}
     if isinstance(read, list) and isinstance(typed, list) and len(read) == len(typed):
-        return [*map(_restore_spelling, read, typed)]
+        return [*map(_restore_spelling, read, typed, strict=True)]
     cut = isinstance(read, str) and str(typed).removeprefix(read).lstrip().startswith("#")
     return typed if isinstance(typed, str) and (cut or isinstance(read, int | float | date)) else read

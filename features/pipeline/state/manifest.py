@@ -102,7 +102,7 @@ def stored_manifest(run: Run) -> Manifest | None:
     """Read the stored manifest of a run's config; None if it is missing or unreadable."""
     try:
         return run.store.read_manifest(manifest_name(run.named, run.called))
-    except (FileNotFoundError, StoreError):
+    except FileNotFoundError, StoreError:
         return None
 
 

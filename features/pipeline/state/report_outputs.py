@@ -50,7 +50,7 @@ def read_screen(work: Path) -> Screen | None:
     """Return the last report's screen; None if an earlier release wrote that report."""
     try:
         return Screen(**json.loads((work / OUTPUT_LIST).read_bytes())["screen"])
-    except (FileNotFoundError, ValueError, LookupError, TypeError):
+    except FileNotFoundError, ValueError, LookupError, TypeError:
         return None
 
 
@@ -64,7 +64,7 @@ def has_outputs(work: Path, digest: str) -> bool:
             # Its size varies, since a run without work updates its counts.
             and (work / "summary.txt").stat().st_size > 0
         )
-    except (OSError, ValueError, LookupError, TypeError, AttributeError):
+    except OSError, ValueError, LookupError, TypeError, AttributeError:
         return False
 
 

@@ -2,7 +2,6 @@
 
 from collections.abc import Callable
 from functools import partial, wraps
-from typing import TypeVar
 
 from features.errors import Damaged, StoreError
 from features.pipeline.jobs.artifact_wait import artifact_lock
@@ -14,10 +13,8 @@ from features.pipeline.state.run import Run
 from features.store.inspection.damage import discard_damaged
 from features.store.layout import kind_of
 
-Outcome = TypeVar("Outcome")
 
-
-def repairs_damaged(step: Callable[[Job], Outcome]) -> Callable[[Job], Outcome]:
+def repairs_damaged[Outcome](step: Callable[[Job], Outcome]) -> Callable[[Job], Outcome]:
     """Decorate a dataset-wide step so that it repairs the damaged features that it reads, and then restarts."""
 
     @wraps(step)
@@ -31,7 +28,9 @@ def repairs_damaged(step: Callable[[Job], Outcome]) -> Callable[[Job], Outcome]:
     return run
 
 
-def with_repairs(work: Callable[[], Outcome], look: Callable[[], Run], threads: int, repaired: list[str]) -> Outcome:
+def with_repairs[Outcome](
+    work: Callable[[], Outcome], look: Callable[[], Run], threads: int, repaired: list[str]
+) -> Outcome:
     """Call `work`, repairing each damaged artifact that it hits and retrying. Appends their names to `repaired`.
 
     Raises Damaged if the same artifact is damaged again.

@@ -32,7 +32,7 @@ class Pen:
     weight: int
 
     @classmethod
-    def of(cls, picture: np.ndarray) -> "Pen":
+    def of(cls, picture: np.ndarray) -> Pen:
         """Return a pen scaled to the shorter side of an image (h, w, 3)."""
         side = min(picture.shape[:2])
         font = min(MAX_FONT_SCALE, max(MIN_FONT_SCALE, side / 900))

@@ -45,7 +45,7 @@ class Component(NamedTuple):
 Networks = dict[str, list[Component]]  # by `model` or a feature's kind
 
 
-def find_networks(store: "Store | RemoteStore", run: StoredRun) -> Networks:
+def find_networks(store: Store | RemoteStore, run: StoredRun) -> Networks:
     """Return the components of a run's model, and of the features that its scores depend on."""
     label, frozen = run.models[0], run.root.frozen
     networks: Networks = {}
@@ -102,7 +102,7 @@ def _distinct_name(component: Component, others: Sequence[Component]) -> str:
     )
 
 
-def _recipes(store: "Store | RemoteStore", run: StoredRun, model: str) -> list[Any]:
+def _recipes(store: Store | RemoteStore, run: StoredRun, model: str) -> list[Any]:
     """Return the recipes of a model and of its features: all of its config's, if the store cannot tell which."""
     features = run.root.features_of(model)
     if key := run.root.named.get("scores", {}).get(f"{run.dataset}/{model}"):
@@ -111,7 +111,7 @@ def _recipes(store: "Store | RemoteStore", run: StoredRun, model: str) -> list[A
     return [run.root.frozen.get("models", {}).get(model), *features.values()]
 
 
-def _input_kinds(store: "Store | RemoteStore", kind: str, key: str, candidates: Sequence[str]) -> Iterator[str]:
+def _input_kinds(store: Store | RemoteStore, kind: str, key: str, candidates: Sequence[str]) -> Iterator[str]:
     """Yield the kinds of an artifact's direct and indirect inputs. Asking its recipe would import plug-ins."""
     with store.open(kind, key) as artifact:
         inputs = artifact.meta["inputs"]

@@ -7,7 +7,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from statistics import fmean, stdev
-from typing import Generic, TypeVar
 
 from features.evaluate.caveats import has_identical_seeds, merge, saw_test_labels
 from features.evaluate.evaluation import Evaluation, LocalisationResult, ProtocolInfo, ResultRow
@@ -26,14 +25,13 @@ from features.report.results.leads import find_lead, format_bounds, format_point
 from features.report.results.metrics import headline_metric, headline_name
 from features.utils.text.formatting import format_count, format_percent
 
-AnyRow = TypeVar("AnyRow", ResultRow, LocalisationResult)
 # Models whose score curves are switched on at first, beside the best baseline; more curves would hide each other.
 MAX_MODEL_CURVES = 3
 MAX_SUMMARY_BASELINES = 3  # in the short table
 
 
 @dataclass(frozen=True)
-class ResultTable(Generic[AnyRow]):
+class ResultTable[AnyRow: (ResultRow, LocalisationResult)]:
     """Rows of scorers that were evaluated in the same way, best first.
 
     compared  all comparable rows; a model has to beat the best baseline among them
@@ -43,7 +41,7 @@ class ResultTable(Generic[AnyRow]):
     rows: Sequence[AnyRow]
     compared: Sequence[AnyRow]
     protocol: ProtocolInfo | None = None
-    families: Mapping[str, "SeedFamily"] = field(default_factory=dict)
+    families: Mapping[str, SeedFamily] = field(default_factory=dict)
 
     @property
     def shows_spreads(self) -> bool:
@@ -251,13 +249,15 @@ def ranking_key(row: ResultRow | LocalisationResult, metric: MetricColumn | None
     return 1.0 if value is None else -value
 
 
-def comparable_rows(rows: Sequence[AnyRow], model: ResultRow | LocalisationResult | None) -> list[AnyRow]:
+def comparable_rows[AnyRow: (ResultRow, LocalisationResult)](
+    rows: Sequence[AnyRow], model: ResultRow | LocalisationResult | None
+) -> list[AnyRow]:
     """Return the rows of the baselines that got the same smoothing as a model; of all baselines if it is None."""
     names = model.baselines if isinstance(model, ResultRow) else ()
     return [row for row in rows if row.role == "baseline" and (not names or row.system in names)]
 
 
-def best_baseline(
+def best_baseline[AnyRow: (ResultRow, LocalisationResult)](
     rows: Sequence[AnyRow], metric: MetricColumn, model: ResultRow | LocalisationResult | None = None
 ) -> AnyRow | None:
     """Return the best baseline on a metric (the first in a tie) among those comparable with `model`, or None."""

@@ -30,7 +30,7 @@ def frame_edges(video: ReportVideo) -> np.ndarray:
     """Return the x coordinates of the frame boundaries, float64 (frames + 1,)."""
     if video._played is None or not video.seconds:
         return np.linspace(0, CHART_WIDTH, video.frames + 1)
-    return np.append(video._played, video.seconds) * (CHART_WIDTH / video.seconds)
+    return np.asarray(np.append(video._played, video.seconds) * (CHART_WIDTH / video.seconds))
 
 
 def time_ticks(video: ReportVideo) -> list[tuple[float, str]]:

@@ -38,7 +38,7 @@ class UnpackedArtifact(Artifact):
     def __reduce__(self) -> Any:
         return type(self), (self.address, self.folder)
 
-    def _lazy(self, name: str, raw: bool) -> "_UnpackedArray":
+    def _lazy(self, name: str, raw: bool) -> _UnpackedArray:
         """Return an array that is read from an uncompressed `.npy` copy."""
         return _UnpackedArray(super()._lazy(name, raw), self)
 

@@ -197,12 +197,12 @@ def _hash_json(domain: str, value: Any) -> str:
     return hashlib.sha256(domain.encode() + b"\0" + text.encode()).hexdigest()
 
 
-def format_seal(digest: "hashlib._Hash") -> bytes:
+def format_seal(digest: hashlib._Hash) -> bytes:
     """Format a hash as a 71-byte seal."""
     return f"sha256:{digest.hexdigest()}".encode()
 
 
-def format_user_block(digest: "hashlib._Hash") -> bytes:
+def format_user_block(digest: hashlib._Hash) -> bytes:
     """Format a hash as the 512-byte user block of an HDF5 file."""
     return (format_seal(digest) + b"\n").ljust(USER_BLOCK_SIZE, b"\0")
 
@@ -212,7 +212,7 @@ def is_seal(found: bytes) -> bool:
     return re.fullmatch(rb"sha256:[0-9a-f]{64}", found) is not None
 
 
-def hash_file_range(file: Any, start: int, stop: int | None = None) -> "hashlib._Hash":
+def hash_file_range(file: Any, start: int, stop: int | None = None) -> hashlib._Hash:
     """Hash the bytes of an open file from `start` to `stop` (default: the end) with SHA-256."""
     digest = hashlib.sha256()
     file.seek(start)

@@ -441,7 +441,7 @@ class Hdf5Reader:
         """
         try:
             yield
-        except (MemoryError, Unreachable, TimeoutError):
+        except MemoryError, Unreachable, TimeoutError:
             raise
         except Exception as error:
             raise_if_from_handler(error)

@@ -267,7 +267,7 @@ class ZarrReader:
         """The number of zip entries that the arrays need; None if one is unreadable, which reading it will report."""
         try:
             arrays = [self._array_metadata(name) for name in self.metadata["leaves"]]
-        except (FeaturesError, KeyError):
+        except FeaturesError, KeyError:
             return None
         grids = ([-(-whole // size) for whole, size in zip(each.shape, each.chunk, strict=True)] for each in arrays)
         return sum(map(prod, grids)) + len(arrays) + 1

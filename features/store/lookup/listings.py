@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property, wraps
 from heapq import merge
 from itertools import takewhile
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -27,7 +27,6 @@ from features.utils.text.formatting import format_count
 from features.utils.text.quoting import quote_shell
 
 VALIDATION = "validation"
-Value = TypeVar("Value")
 
 
 class Row(NamedTuple):
@@ -48,11 +47,11 @@ class Row(NamedTuple):
         return self.frames, self.height, self.width, self.time_base[:2], self.ticks
 
 
-def _shared_property(compute: Callable[["Listing"], Value]) -> cached_property[Value]:
+def _shared_property[Value](compute: Callable[[Listing], Value]) -> cached_property[Value]:
     """Like `cached_property`, for a value that depends only on `_video_identity`, and that listings can thus share."""
 
     @wraps(compute)
-    def look_up(listing: "Listing") -> Any:
+    def look_up(listing: Listing) -> Any:
         if compute.__name__ not in listing.shared:
             listing.shared[compute.__name__] = compute(listing)
         return listing.shared[compute.__name__]
@@ -289,6 +288,6 @@ def _validation_sources(manifest: Manifest, dataset: str) -> dict[str, str]:
 def _read_rows(manifest: Manifest, dataset: str) -> dict[str, Row]:
     try:
         return {video: Row(*row) for video, row in dict(json.loads(manifest.facts.get(dataset) or "{}")).items()}
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         advice = "run its config again"
         raise StoreError(f"cannot read the video metadata of {dataset} from {manifest.path}; {advice}") from None

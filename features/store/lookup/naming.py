@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import lru_cache
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from features.errors import StoreError
 from features.registry import did_you_mean
@@ -28,7 +28,6 @@ RESULT_KEYS = ("limit", "features", "models", "learned", "only", "protocols")
 DATA_KEYS = ("dataset", "published", "root")
 # The config's name for a folder of the user's own videos. In the store, the dataset is named after the folder.
 FOLDER_DATASET = "folder"
-Entry = TypeVar("Entry")
 # The space before each override in a config's name.
 OVERRIDE_START = rf" (?=(?:{'|'.join(RESULT_KEYS + DATA_KEYS)})(?:\.[^=]*)?=)"
 
@@ -169,7 +168,7 @@ def _drop_datasets(manifest: Manifest, replaced: set[tuple[str, str]]) -> Manife
     """Return a manifest without the datasets that `replaced` lists as (project, dataset)."""
     datasets = [dataset for project, dataset in replaced if project == manifest.project]
 
-    def kept(names: Mapping[str, Entry]) -> dict[str, Entry]:
+    def kept[Entry](names: Mapping[str, Entry]) -> dict[str, Entry]:
         """Drop the names that equal one of these datasets or start with `dataset/`."""
         prefixes = tuple(f"{dataset}/" for dataset in datasets)
         return {name: entry for name, entry in names.items() if not f"{name}/".startswith(prefixes)}

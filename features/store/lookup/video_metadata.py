@@ -46,7 +46,7 @@ class VideoMetadata:
     _gaps: Sequence[tuple[int, float]] = field(default=(), repr=False, kw_only=True)  # (next frame, seconds) of each
 
     @classmethod
-    def from_row(cls, name: str, row: Sequence[Any]) -> "VideoMetadata":
+    def from_row(cls, name: str, row: Sequence[Any]) -> VideoMetadata:
         """Build the metadata of video `name` from its row in a manifest."""
         split, category, frames, height, width, base, ticks, labels = row
         # The gaps follow the time base, because earlier releases reject a longer row.

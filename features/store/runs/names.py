@@ -55,7 +55,7 @@ class RunName(NamedTuple):
         return next((word.removeprefix("root=") for word in self.data if word.startswith("root=")), "")
 
     @property
-    def without_root(self) -> "RunName":
+    def without_root(self) -> RunName:
         """The name of the same config on its file's own folder of videos."""
         return RunName(self.config, self.data - {f"root={self.root}"})
 

@@ -38,7 +38,7 @@ def with_recorded_time(manifest: Manifest, resolved_store: Path) -> Manifest:
     record = manifest.path / _record_path(resolved_store, manifest.name)
     try:
         return replace(manifest, idle_time=float(record.read_bytes())) if record.is_file() else manifest
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return manifest
 
 

@@ -29,7 +29,6 @@ from features.store.links import writable_path
 from features.store.manifest import Manifest, manifest_path, parse_manifest, serialise_manifest
 from features.store.sharing.retry import (
     MAX_ATTEMPTS,
-    ResponseT,
     call_with_retries,
     is_http_url,
     open_filesystem,
@@ -157,7 +156,7 @@ class RemoteStore:
             listed, web = self._list_folder("roots", tries=1), is_http_url(self.path)
             if not web or any(path.suffix == ".json" for path in listed):  # an ordinary HTML page has other links
                 return None
-        except (FileNotFoundError, Unreachable):
+        except FileNotFoundError, Unreachable:
             pass
         try:
             return parse_checksum_file(self.read(CHECKSUM_FILE))
@@ -199,7 +198,9 @@ class RemoteStore:
             raise web_page_error(f"{self.path}/{name}")
         return content
 
-    def _request(self, name: str, request: Callable[[Any, str], ResponseT], tries: int = MAX_ATTEMPTS) -> ResponseT:
+    def _request[ResponseT](
+        self, name: str, request: Callable[[Any, str], ResponseT], tries: int = MAX_ATTEMPTS
+    ) -> ResponseT:
         """Call `ask(file system, path)` for a file of the store, with retries."""
         address = f"{self.path}/{name}"
         fs, remote_path = open_filesystem(address)

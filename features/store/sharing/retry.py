@@ -15,7 +15,7 @@ import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from email.utils import parsedate_to_datetime
-from typing import Any, TypeVar
+from typing import Any
 
 from features.errors import FeaturesError, PackageMissing, StoreError, Unreachable
 from features.store.commit import DISK_FULL_ERRNOS
@@ -102,7 +102,6 @@ def is_connection_lost(error: Exception) -> bool:
     return client is not None and isinstance(error, client.ClientPayloadError | client.ServerDisconnectedError)
 
 
-ResponseT = TypeVar("ResponseT")
 _WEB = re.compile(r"(?:^|::)(https?)://")
 
 
@@ -145,7 +144,7 @@ async def _web_client(**options: Any) -> Any:
     return aiohttp.ClientSession(**{**defaults, **options})
 
 
-def call_with_retries(address: str, ask: Callable[[], ResponseT], tries: int = MAX_ATTEMPTS) -> ResponseT:
+def call_with_retries[ResponseT](address: str, ask: Callable[[], ResponseT], tries: int = MAX_ATTEMPTS) -> ResponseT:
     """Call `ask`, which sends a request to `address`, up to `tries` times and return its result.
 
     Raises FileNotFoundError if the file does not exist, OSError if a local disk is full, and Unreachable otherwise.

@@ -83,7 +83,7 @@ def literal(declared: Declaration, what: str, example: str) -> Any:
     """Return the value of a literal. Raises ConfigError for an expression that would have to be run."""
     try:
         return ast.literal_eval(declared.node)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise ConfigError(
             f"{what} is read without running the file ({declared.where}); write it out, as in {example}"
         ) from None

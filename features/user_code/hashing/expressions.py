@@ -44,7 +44,7 @@ class Scope:
         """Return the value of an expression; None if it is unknown."""
         try:
             return self._value(node)
-        except (LookupError, TypeError, ValueError, AttributeError, OSError, RuntimeError):
+        except LookupError, TypeError, ValueError, AttributeError, OSError, RuntimeError:
             return None
 
     def dotted(self, node: ast.AST) -> str:

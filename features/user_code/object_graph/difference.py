@@ -263,14 +263,14 @@ def _hook_tables() -> set[str]:
 
 
 def _has_same_hooks(first: Mapping[int, Any], second: Mapping[int, Any]) -> bool:
-    return len(first) == len(second) and all(map(_is_equal, first.values(), second.values()))
+    return len(first) == len(second) and all(map(_is_equal, first.values(), second.values(), strict=True))
 
 
 def _is_equal(first: Any, second: Any) -> bool:
     """Compare two values that have no parts. Those that cannot be compared are taken to be equal if their types are."""
     try:
         return _has_equal_value(first, second)
-    except (ValueError, TypeError, RuntimeError):  # sparse tensors, arrays of objects
+    except ValueError, TypeError, RuntimeError:  # sparse tensors, arrays of objects
         return True
 
 

@@ -5,17 +5,16 @@ import tempfile
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from filelock import BaseFileLock
 
-Lock = TypeVar("Lock", bound="BaseFileLock")
 # filelock itself tolerates only EPERM and EACCES.
 _NO_CHMOD = {errno.ENOSYS, errno.ENOTSUP, errno.EOPNOTSUPP, errno.EINVAL}
 
 
-def acquire_lock(create: Callable[..., Lock], mode: int) -> Lock:
+def acquire_lock[Lock: "BaseFileLock"](create: Callable[..., Lock], mode: int) -> Lock:
     """Create and acquire a lock whose file has the permissions `mode`, if the file system can set them."""
     lock = create(mode=mode | 0o600)  # filelock rejects any other mode, such as that of a read-only folder
     try:

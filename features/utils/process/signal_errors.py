@@ -18,9 +18,8 @@ from functools import wraps
 from itertools import takewhile
 from traceback import walk_stack, walk_tb
 from types import FrameType
-from typing import Any, TypeVar
+from typing import Any
 
-T = TypeVar("T")
 Handler = Callable[[int, Any], Any]
 
 ALL_SIGNALS = sorted(signal.valid_signals())
@@ -93,7 +92,7 @@ def raise_if_handler_raised() -> None:
         raise _call.raised[0] from _call.raised[0].__cause__
 
 
-def call_until_signal_error(work: Callable[[], T], is_foreign: Callable[[FrameType], bool]) -> T:
+def call_until_signal_error[T](work: Callable[[], T], is_foreign: Callable[[FrameType], bool]) -> T:
     """Return `work()`. If a signal handler raises meanwhile, its exception replaces the result or error.
 
     That does not apply below a frame that `is_foreign`: such code may set an alarm of its own, and catch it.

@@ -111,7 +111,7 @@ def _set_soft_limit(kind: int, wanted: int | None) -> bool:
     finite = [limit for limit in (wanted, _INHERITED[kind]) if limit not in (None, resource.RLIM_INFINITY)]
     try:
         resource.setrlimit(kind, (min(finite, default=resource.RLIM_INFINITY), resource.getrlimit(kind)[1]))
-    except (ValueError, OSError):  # macOS rejects a data limit below what the process has mapped
+    except ValueError, OSError:  # macOS rejects a data limit below what the process has mapped
         return False
     return True
 

@@ -21,5 +21,5 @@ class ProcessTimeout:
         """Return the seconds that the process has spent waiting for a CPU, or 0 if the system does not report it."""
         try:
             return int(self._statistics.read_text(encoding="ascii").split()[1]) / 1e9
-        except (OSError, IndexError):
+        except OSError, IndexError:
             return 0.0

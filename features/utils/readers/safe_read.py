@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from dataclasses import fields
 from errno import EINVAL
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 from zipfile import BadZipFile
 
 from features.errors import FeaturesError, PackageMissing, SourceError, StoreError, Transient, Unreachable
@@ -18,8 +18,6 @@ from features.utils.process.signal_errors import raise_if_from_handler
 from features.utils.text.urls import redact
 
 LOGGER = logging.getLogger("features")
-Location = TypeVar("Location")
-Record = TypeVar("Record")
 
 # Shells put the pipe of `<(command)` here. The user passed it on purpose, so it is allowed.
 PROCESS_SUBSTITUTION_FOLDER = Path("/dev/fd")
@@ -51,7 +49,7 @@ def reading(
     try:
         reject_lfs_pointer(path, raises)
         yield
-    except (PackageMissing, ImportError):
+    except PackageMissing, ImportError:
         raise
     except FeaturesError as error:
         raise_if_from_handler(error)
@@ -66,7 +64,7 @@ def reading(
         raise raises(f"{path} is not a valid {expected}, or is damaged ({error_text(error)}); {advice}") from error
 
 
-def read_each(places: Iterable[Location], read: Callable[[Location], Record]) -> Iterator[Record]:
+def read_each[Location, Record](places: Iterable[Location], read: Callable[[Location], Record]) -> Iterator[Record]:
     """Yield `read(place)` for each location, and skip unreadable ones with a warning.
 
     Raises Unreachable if a server fails, because that does not mean that its files are damaged.
@@ -85,7 +83,7 @@ def read_each(places: Iterable[Location], read: Callable[[Location], Record]) ->
             LOGGER.warning("%s cannot be read (%s); check its permissions", redact(str(name)), redact(str(reason)))
 
 
-def from_record(kind: type[Record], found: Mapping[str, Any]) -> Record:
+def from_record[Record](kind: type[Record], found: Mapping[str, Any]) -> Record:
     """Build a dataclass from a stored record, ignoring unknown fields so that later versions can add some."""
     field_names = {each.name for each in fields(kind)}  # type: ignore[arg-type]
     return kind(**{name: value for name, value in found.items() if name in field_names})

@@ -13,7 +13,7 @@ from multiprocessing import Pipe
 from multiprocessing.connection import Connection
 from multiprocessing.reduction import ForkingPickler
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from features.errors import FeaturesError, Transient
 from features.utils.process.signal_errors import raise_if_from_handler
@@ -28,8 +28,6 @@ from features.utils.process.system import (
 )
 from features.utils.readers.safe_read import error_text
 
-T = TypeVar("T")
-
 # Limits on CPU time (seconds) and memory (bytes): a fixed allowance plus an amount per byte of the file.
 BASE_CPU_SECONDS, SECONDS_PER_BYTE = 9, 1e-7
 GIB = 1 << 30
@@ -42,7 +40,7 @@ STARTUP_CODE = (
 )
 
 
-def read_in_subprocess(read: Callable[..., T], path: Path, *more: Any) -> T:
+def read_in_subprocess[T](read: Callable[..., T], path: Path, *more: Any) -> T:
     """Call `read(path, *more)` in a subprocess and return its result. The function and its result must pickle.
 
     Raises the errors of `read`; those that are not FeaturesError, ImportError, OSError or MemoryError become

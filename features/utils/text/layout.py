@@ -16,7 +16,7 @@ def align_columns(rows: Iterable[Iterable[str]], right: Container[int] = ()) -> 
     cells = [[printable(cell) for cell in row] for row in rows]
     widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
     formats = [f"{'>' if index in right else '<'}{width}" for index, width in enumerate(widths)]
-    return ["  ".join(map(format, row, formats)).rstrip() for row in cells]
+    return ["  ".join(map(format, row, formats, strict=False)).rstrip() for row in cells]
 
 
 def align_table(head: Iterable[str], rows: Sequence[Sequence[str]]) -> str:

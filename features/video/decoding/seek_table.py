@@ -76,7 +76,7 @@ class SeekTable:
         }
 
     @classmethod
-    def from_json(cls, value: Mapping[str, Any]) -> "SeekTable":
+    def from_json(cls, value: Mapping[str, Any]) -> SeekTable:
         """Invert `to_json`."""
         points = zip(decode_runs(value["frames"]), decode_runs(value["stamps"]), strict=True)
         checksums = b64decode(value["checksums"])

@@ -169,7 +169,7 @@ def _read_rate_file(file: Path) -> Outcome | Path:
     """Return what one file states: a rate, or the folder in which the search continues."""
     try:
         file.lstat()  # a broken link is a file that cannot be read
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     except OSError as error:
         return Transient(f"cannot look for {file} ({error_text(error)}); check its folder's permissions and its disk")

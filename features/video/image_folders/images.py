@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
@@ -17,7 +17,6 @@ from features.video.pixels.levels import apply_levels
 if TYPE_CHECKING:
     from PIL import Image
 
-ItemT = TypeVar("ItemT")
 # Pillow's names for one 16-bit channel. Pillow itself reduces 16-bit colour to its high byte.
 GRAY16_MODES = ("I;16", "I;16B", "I;16L", "I;16N")
 # Number of images sampled per series, and the gray levels by which compression may shift black and white.
@@ -95,7 +94,7 @@ def has_several_pages(path: Path) -> bool:
 
 
 @contextmanager
-def _open_image(path: Path) -> Iterator["Image.Image"]:
+def _open_image(path: Path) -> Iterator[Image.Image]:
     from PIL import Image  # imported lazily: most processes never read an image
 
     try:
@@ -112,11 +111,11 @@ def _open_image(path: Path) -> Iterator["Image.Image"]:
         raise ValueError(error_text(error)) from error
 
 
-def _header(image: "Image.Image") -> ImageHeader:
+def _header(image: Image.Image) -> ImageHeader:
     return ImageHeader(image.height, image.width, _orientation(image), _is_deep(image))
 
 
-def _orientation(image: "Image.Image") -> int:
+def _orientation(image: Image.Image) -> int:
     """Return the EXIF orientation that still has to be applied. Pillow applies it itself for TIFF."""
     from PIL import Image
 
@@ -133,12 +132,12 @@ def _orientation(image: "Image.Image") -> int:
         return 1
 
 
-def _is_deep_gray(image: "Image.Image") -> bool:
+def _is_deep_gray(image: Image.Image) -> bool:
     """Return whether an image is 16-bit greyscale."""
     return image.mode in GRAY16_MODES or (image.format, image.mode) == ("PPM", "I")
 
 
-def _is_deep(image: "Image.Image") -> bool:
+def _is_deep(image: Image.Image) -> bool:
     """Return whether an unloaded image has 16 bits per channel. For colour, only the decoder arguments tell."""
     if _is_deep_gray(image):
         return True
@@ -150,7 +149,7 @@ def _is_deep(image: "Image.Image") -> bool:
     return image.format in ("PNG", "TIFF") and image.mode in ("RGB", "RGBA") and ";16" in str(raw_mode)
 
 
-def _deep_pixels(path: Path, image: "Image.Image") -> np.ndarray:
+def _deep_pixels(path: Path, image: Image.Image) -> np.ndarray:
     """Return uint16 (height, width) or (height, width, 3) RGB. OpenCV reads colour, which Pillow reduces to 8 bits."""
     image.load()
     if _is_deep_gray(image):
@@ -163,7 +162,7 @@ def _deep_pixels(path: Path, image: "Image.Image") -> np.ndarray:
     return np.asarray(pixels[..., 2::-1])
 
 
-def _rgb(image: "Image.Image") -> np.ndarray:
+def _rgb(image: Image.Image) -> np.ndarray:
     """Decode an image to 8-bit RGB, (height, width, 3)."""
     image.load()
     if _is_deep_gray(image):
@@ -174,7 +173,7 @@ def _rgb(image: "Image.Image") -> np.ndarray:
     return np.asarray(image.convert("RGB"))
 
 
-def sample_evenly(found: Sequence[ItemT]) -> Sequence[ItemT]:
+def sample_evenly[ItemT](found: Sequence[ItemT]) -> Sequence[ItemT]:
     """Pick a few evenly spaced items."""
     return found[:: max(1, len(found) // SAMPLE_SIZE)]
 
@@ -202,7 +201,7 @@ def _has_fine_detail(path: Path) -> bool:
         if not read_image_header(path).deep:
             return False
         pixels = read_stored_pixels(path)[1]
-    except (ValueError, OSError):
+    except ValueError, OSError:
         return False
     return bool((pixels[:, 1:] != pixels[:, :-1]).mean() > 0.5)
 
@@ -254,5 +253,5 @@ def _try_read(image: Path) -> np.ndarray | None:
     """Read an image, or return None if it is unreadable."""
     try:
         return read_image(image)
-    except (ValueError, OSError):
+    except ValueError, OSError:
         return None

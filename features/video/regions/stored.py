@@ -69,7 +69,7 @@ def _parse_stored(text: str) -> Callable[[int, int], np.ndarray]:
     try:
         packed = zlib.decompressobj().decompress(base64.b64decode(match[3]), height * width)
         mask = np.unpackbits(np.frombuffer(packed, np.uint8))[: height * width].reshape(height, width) > 0
-    except (ValueError, zlib.error):
+    except ValueError, zlib.error:
         raise ConfigError("a stored mask is damaged; pass its image to --ignore again") from None
     return lambda rows, columns: resize_mask(mask, rows, columns)
 

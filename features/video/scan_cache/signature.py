@@ -82,7 +82,7 @@ def _signature(name: str, edition: SignatureFormat, rates: image_rate.RateFinder
         if not stat.S_ISDIR(status.st_mode):
             return _hash(name, status, edition), max(status.st_mtime_ns, status.st_ctime_ns)
         return _folder_signature(name, status.st_mtime_ns, edition, rates)
-    except (OSError, SourceError):
+    except OSError, SourceError:
         return None
 
 
@@ -150,7 +150,7 @@ def legacy_signatures_of(paths: Sequence[Path]) -> np.ndarray:
             status = os.stat(name)  # noqa: PTH116
             if stat.S_ISDIR(status.st_mode):
                 return b"".join([_folder_signature(name, 0, edition, rates)[0] for edition in LEGACY_FORMATS])
-        except (OSError, SourceError):
+        except OSError, SourceError:
             return bytes(SIGNATURE_BYTES * len(LEGACY_FORMATS))
         return b"".join([_hash(name, status, edition) for edition in LEGACY_FORMATS])
 

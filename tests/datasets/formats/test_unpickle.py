@@ -36,7 +36,7 @@ def equal(one: Any, other: Any) -> bool:
     if isinstance(other, dict):
         return one.keys() == other.keys() and all(equal(one[key], other[key]) for key in other)
     if isinstance(other, list | tuple):
-        return len(one) == len(other) and all(map(equal, one, other))
+        return len(one) == len(other) and all(map(equal, one, other, strict=True))
     return bool(one == other)
 
 

@@ -26,7 +26,7 @@ ENDINGS = {
 def released():
     try:
         source = git("show", "bf6d7eb0:features/datasets/precomputed/matching.py")
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         pytest.skip("release 0.13.0 is not in the Git history")
     module = ModuleType("released_matching")
     exec(re.sub(rb"(?m)(^from features[\w.]*\.)_", rb"\1", source), vars(module))  # its helpers had underscores

@@ -61,7 +61,7 @@ def assert_same_as_from_every_frame(video):
         expected = []
         for number, block in enumerate(blocks):
             boxes = [np.tile(BOX[:5], (count, 1)) for count in counts[16 * number :][:16]]
-            expected += [rows.tobytes() for rows in map(pose_rows, boxes, network(block, boxes))]
+            expected += [rows.tobytes() for rows in map(pose_rows, boxes, network(block, boxes), strict=False)]
         assert poses(video, counts) == expected
 
 

@@ -22,7 +22,7 @@ def test_only_batch_norms_with_parameters_per_channel_become_spatial(is_external
     for index, shape in enumerate([SHAPE[:1], SHAPE, SHAPE[:1]]):
         values = random.uniform(1, 2, (4, *shape)).astype(np.float32)
         names = [f"{name}{index}" for name in ("scale", "bias", "mean", "variance")]
-        tensors += map(numpy_helper.from_array, values, names)
+        tensors += map(numpy_helper.from_array, values, names, strict=True)
         nodes.append(helper.make_node("BatchNormalization", [f"x{index}", *names], [f"x{index + 1}"], spatial=0))
         scale, bias, mean, variance = values if shape == SHAPE else values[..., None, None]
         expected = (expected - mean) / np.sqrt(variance + 1e-5) * scale + bias

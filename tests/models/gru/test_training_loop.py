@@ -90,7 +90,7 @@ def step_losses(network, labelled, step):
     torch.manual_seed(derived_seed(9, step))
     maps, frame_labels, cell_labels = zip(*(sample_sequence(labelled) for _ in range(3)), strict=True)
     dropout = torch.empty(3, 7, 5).bernoulli_(0.8) / 0.8
-    frames, cells, _ = zip(*map(network, maps, dropout), strict=True)
+    frames, cells, _ = zip(*map(network, maps, dropout, strict=False), strict=True)
 
     frame_loss = cross_entropy(frames, frame_labels)
     cell_loss = cross_entropy(cells, cell_labels)

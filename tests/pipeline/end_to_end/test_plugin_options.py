@@ -49,7 +49,7 @@ CONFIG = {
 
 
 class BlindRecipe(plugin_backends.BrightRecipe):
-    def load(self, machine: Machine) -> "Blind":
+    def load(self, machine: Machine) -> Blind:
         return Blind()
 
 

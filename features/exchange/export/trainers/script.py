@@ -3,11 +3,8 @@
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 
-from features.exchange.export.trainers.steps import ConfigOptions, Export, Obstacle, Repository, Step
-
-StepKind = TypeVar("StepKind")
+from features.exchange.export.trainers.steps import ConfigOptions, Obstacle, Repository, Step
 
 
 @dataclass(frozen=True)
@@ -37,19 +34,21 @@ class Script:
         obstacles = self.select(Obstacle)
         return f"{self.name} cannot run on this export: {obstacles[0].reason}" if obstacles else ""
 
-    def select(self, kind: type[StepKind]) -> list[StepKind]:
+    def select[StepKind](self, kind: type[StepKind]) -> list[StepKind]:
         """Return the steps of one class, in the order in which they run."""
         return [step for step in self.steps if isinstance(step, kind)]
 
 
-def plan_scripts(
+def plan_scripts[Export](
     repositories: Iterable[Repository[Export]], export: Export, out: Path, options: ConfigOptions
 ) -> list[Script]:
     """Return each repository's script. The steps look at the staged files, so call this before those are moved."""
     return [plan_script(each, each.steps(export), out, options) for each in repositories]
 
 
-def plan_script(repository: Repository[Export], steps: Iterable[Step], out: Path, options: ConfigOptions) -> Script:
+def plan_script[Export](
+    repository: Repository[Export], steps: Iterable[Step], out: Path, options: ConfigOptions
+) -> Script:
     """Collect the repository's repairs and the `steps`, up to the first obstacle. Nothing is written."""
     planned: list[Step] = [*repository.repairs]
     for step in steps:

@@ -6,12 +6,11 @@ Paths that are strings are relative to the repository; `Path`s are absolute.
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from features.exchange.export.trainers.expected_files import Expected
 from features.utils.text.quoting import quote_shell
 
-Export = TypeVar("Export")
 # Most repositories compute their metric and discard the scores, so a step adds the call that saves them.
 SCORES_FILE = "scores.npy"
 CLASS_SCORES_FILE = "class_scores.npy"
@@ -173,7 +172,7 @@ Step = FurtherExport | Copy | Link | Replace | Environment | FixedSeed | Option 
 
 
 @dataclass(frozen=True)
-class Repository(Generic[Export]):
+class Repository[Export]:
     """A paper's code.
 
     name     the method's name

@@ -18,7 +18,7 @@ from features.errors import WeightsError
 from features.extract.clips.i3d import EMBEDDING_DIM, KINETICS_CLASSES, I3dRecipe, I3dVariant, Pooling
 from features.extract.pretrained.weights import load_state_dict
 from features.extract.runtime.accelerate import optimize_for_inference
-from features.extract.runtime.networks import NumpyRunner, ValueT, init_random, load_parameters, rename_parameter
+from features.extract.runtime.networks import NumpyRunner, init_random, load_parameters, rename_parameter
 from features.recipe import Weights
 
 Size3 = tuple[int, int, int]
@@ -190,7 +190,7 @@ _RENAME_RULES = (
 )
 
 
-def to_slash_names(parameters: Mapping[str, ValueT]) -> dict[str, ValueT]:
+def to_slash_names[ValueT](parameters: Mapping[str, ValueT]) -> dict[str, ValueT]:
     """Rename state dict entries to piergiaj's names. Entries from that port are unchanged."""
     return {
         rename_parameter(name, _RENAME_RULES).replace(".batch3d.", ".bn."): entry for name, entry in parameters.items()

@@ -10,7 +10,6 @@ from torch import Tensor
 from features.datasets.formats.unpickle import read_plain_pickle
 from features.errors import WeightsError
 from features.extract.pretrained.weights import load_state_dict, weights_path
-from features.extract.runtime.networks import ValueT
 from features.recipe import Weights
 from features.utils.readers.safe_read import reading
 
@@ -45,7 +44,7 @@ def read_parameters(weights: Weights) -> dict[str, Tensor]:
     return {name: torch.from_numpy(entry) for name, entry in named.items()}
 
 
-def to_torch_names(blobs: Mapping[str, ValueT]) -> dict[str, ValueT]:
+def to_torch_names[ValueT](blobs: Mapping[str, ValueT]) -> dict[str, ValueT]:
     """Rename Caffe2 blobs to torch parameters. Unknown names are kept, so that strict loading rejects them."""
     return {_torch_name(name): entry for name, entry in blobs.items() if not _TRAINING_STATE.fullmatch(name)}
 

@@ -35,7 +35,7 @@ class ClipBatch:
 
 def clip_batches(
     view: View, cuts: ClipIndices, video: VideoInput, size: int, packed: Collection[str] = ()
-) -> Generator[ClipBatch, None, None]:
+) -> Generator[ClipBatch]:
     """Yield all crops of all clips in batches of up to `size`, holding only one batch's frames and one block.
 
     The streams named in `packed` are left for the device to crop and normalise.

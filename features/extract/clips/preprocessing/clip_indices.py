@@ -65,7 +65,7 @@ class ClipIndices:
         stop = stop if count is None else min(start + count, stop)
         return int(self.picks[start]), int(self.picks[stop - 1]) + 1, stop - start
 
-    def within(self, segment: Segment) -> "ClipIndices":
+    def within(self, segment: Segment) -> ClipIndices:
         """Return the clips that start in a segment, with frame indices relative to its start."""
         clips = slice(*np.searchsorted(self.picks[self.windows.start], (segment.start, segment.stop)))
         windows = replace(self.windows, start=self.windows.start[clips], stop=self.windows.stop[clips])

@@ -6,14 +6,13 @@ would turn the arithmetic around it into float64.
 """
 
 from collections.abc import Callable
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import numpy as np
 from llvmlite import ir
 from numba import njit, types
 from numba.extending import intrinsic, register_jitable
 
-FunctionT = TypeVar("FunctionT", bound=Callable[..., Any])
 Float4 = tuple[np.float32, np.float32, np.float32, np.float32]
 
 ZERO, HALF, ONE = np.float32(0), np.float32(0.5), np.float32(1)
@@ -21,12 +20,12 @@ ZERO, HALF, ONE = np.float32(0), np.float32(0.5), np.float32(1)
 OPTIONS = {"error_model": "numpy", "no_cfunc_wrapper": True}
 
 
-def kernel(function: FunctionT) -> FunctionT:
+def kernel[FunctionT: Callable[..., Any]](function: FunctionT) -> FunctionT:
     """Compile a function at its first call. It releases the GIL, so threads scale if calls are few and long."""
     return cast(FunctionT, njit(nogil=True, **OPTIONS)(function))
 
 
-def inlined(function: FunctionT) -> FunctionT:
+def inlined[FunctionT: Callable[..., Any]](function: FunctionT) -> FunctionT:
     """Compile a function into the kernels that call it."""
     return cast(FunctionT, register_jitable(forceinline=True, **OPTIONS)(function))
 

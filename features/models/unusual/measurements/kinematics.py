@@ -51,7 +51,7 @@ class Kinematics:
     def __len__(self) -> int:
         return len(self.frames)
 
-    def only(self, rows: np.ndarray) -> "Kinematics":
+    def only(self, rows: np.ndarray) -> Kinematics:
         """Select rows by a boolean mask or by index."""
         return Kinematics(*(getattr(self, column.name)[rows] for column in fields(self)))
 
@@ -87,7 +87,7 @@ def joint_extents(joints: np.ndarray) -> np.ndarray:
     return np.asarray(np.fmax.reduce(by_joint) - np.fmin.reduce(by_joint))
 
 
-def _measure(joints: np.ndarray, tracks: "TrackWindows", step: float) -> tuple[np.ndarray, np.ndarray]:
+def _measure(joints: np.ndarray, tracks: TrackWindows, step: float) -> tuple[np.ndarray, np.ndarray]:
     """Compute `heights` (n,) and `sizes` (n, 4) from joints (n, 17, 2), which are NaN where not visible."""
     joints[(~np.isnan(joints[..., 0])).sum(axis=1) < MIN_JOINTS] = np.nan
     width, height = joint_extents(joints).T

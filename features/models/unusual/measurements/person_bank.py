@@ -66,21 +66,21 @@ class PersonBank:
     _neighbours: ClassVar[int] = NUM_NEIGHBOURS
 
     @classmethod
-    def of(cls, videos: Iterable[Kinematics], normal: bool = True) -> "PersonBank":
+    def of(cls, videos: Iterable[Kinematics], normal: bool = True) -> PersonBank:
         """Build the bank one video at a time. `normal` is False if the videos may contain anomalies."""
         numbers, times = np.empty(0, np.int64), np.empty(0)
         places, sizes, heights = np.empty((0, 2), np.float32), np.empty((0, 4), np.float32), np.empty(0, np.float32)
         empty = cls(places, heights, sizes, numbers, numbers, times, heights, times, np.zeros(1, np.int64))
         return empty.with_more(videos, normal)
 
-    def with_more(self, videos: Iterable[Kinematics], normal: bool = True) -> "PersonBank":
+    def with_more(self, videos: Iterable[Kinematics], normal: bool = True) -> PersonBank:
         """Return the bank with more videos added. The result equals that of building it from all videos at once."""
         bank = self
         for persons in videos:
             bank = bank._add_video(persons, 1 if normal else UNLABELLED_TRACK_WEIGHT)
         return bank
 
-    def joined(self, other: "PersonBank") -> "PersonBank":
+    def joined(self, other: PersonBank) -> PersonBank:
         """Return a bank with the samples of both, subsampled to `MAX_BANK_SIZE` rows."""
         theirs = other._per_person_arrays() | {"videos": other.videos + self.count[0]}
         merged = {name: np.concatenate([column, theirs[name]]) for name, column in self._per_person_arrays().items()}
@@ -92,7 +92,7 @@ class PersonBank:
         return {field.name: getattr(self, field.name) for field in fields(self)}
 
     @classmethod
-    def from_arrays(cls, arrays: Mapping[str, np.ndarray]) -> "PersonBank":
+    def from_arrays(cls, arrays: Mapping[str, np.ndarray]) -> PersonBank:
         """Rebuild the bank from the result of `arrays`."""
         return cls(**{field.name: np.asarray(arrays[field.name]) for field in fields(cls)})
 
@@ -110,7 +110,7 @@ class PersonBank:
                 scores[batch] = reference._score_rows(persons, batch)
         return np.asarray(self._average(persons, scores), np.float32)
 
-    def _add_video(self, persons: Kinematics, trust: float) -> "PersonBank":
+    def _add_video(self, persons: Kinematics, trust: float) -> PersonBank:
         """Return a bank that includes a video's tracked persons, subsampled to `MAX_BANK_SIZE` rows."""
         video = int(self.count[0])
         valid = np.isfinite(persons.sizes).all(axis=1) & (persons.heights > 0) & (persons.tracks != NO_TRACK_ID)
@@ -133,12 +133,12 @@ class PersonBank:
     def _per_person_arrays(self) -> dict[str, np.ndarray]:
         return {name: column for name, column in self.arrays().items() if name != "count"}
 
-    def _select_rows(self, rows: np.ndarray) -> "PersonBank":
+    def _select_rows(self, rows: np.ndarray) -> PersonBank:
         return type(self)(
             **{name: column[rows] for name, column in self._per_person_arrays().items()}, count=self.count
         )
 
-    def _leave_one_out(self, persons: Kinematics, video: int | None) -> Iterator[tuple["PersonBank", np.ndarray]]:
+    def _leave_one_out(self, persons: Kinematics, video: int | None) -> Iterator[tuple[PersonBank, np.ndarray]]:
         """Yield leave-one-out pairs: a reference bank, and the rows of `persons` to score against it."""
         all_rows = np.arange(len(persons))
         if video is None or not len(self.videos):
@@ -155,7 +155,7 @@ class PersonBank:
             yield self._select_rows(bank_parts != number), np.flatnonzero(query_parts == number)
 
     @cached_property
-    def _location_tree(self) -> "KDTree":
+    def _location_tree(self) -> KDTree:
         """A k-d tree of the persons' foot positions."""
         from scipy.spatial import KDTree  # slow to import, and only needed with poses
 

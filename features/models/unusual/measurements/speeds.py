@@ -86,20 +86,20 @@ class SpeedHistograms:
     moving: float = 0.0
 
     @classmethod
-    def none(cls) -> "SpeedHistograms":
+    def none(cls) -> SpeedHistograms:
         """Return an empty histogram, to start a sum."""
         return cls(np.zeros(0), np.zeros(0))
 
-    def __add__(self, other: "SpeedHistograms") -> "SpeedHistograms":
+    def __add__(self, other: SpeedHistograms) -> SpeedHistograms:
         if not self.rows.size:
             return other
         return SpeedHistograms(self.rows + other.rows, self.places + other.places, self.moving + other.moving)
 
-    def __sub__(self, other: "SpeedHistograms") -> "SpeedHistograms":
+    def __sub__(self, other: SpeedHistograms) -> SpeedHistograms:
         return SpeedHistograms(self.rows - other.rows, self.places - other.places, self.moving - other.moving)
 
     @classmethod
-    def of(cls, speeds: np.ndarray, fps: float) -> "SpeedHistograms":
+    def of(cls, speeds: np.ndarray, fps: float) -> SpeedHistograms:
         """Build histograms from the speeds (n, rows, columns) of consecutive frames, using per-second maxima."""
         _, rows, columns = speeds.shape
         starts = np.unique((np.arange(len(speeds)) / fps).astype(np.int64), return_index=True)[1]

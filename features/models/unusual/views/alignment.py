@@ -25,7 +25,7 @@ class Alignment:
         """Whether the map changes nothing."""
         return self.source == self.target and self.matrix == IDENTITY
 
-    def inverse(self) -> "Alignment":
+    def inverse(self) -> Alignment:
         """Return the map from the model's frames to the video's."""
         inverted = cv2.invertAffineTransform(np.reshape(self.matrix, (2, 3)))
         return Alignment(self.target, self.source, tuple((inverted.ravel() + 0.0).tolist()))

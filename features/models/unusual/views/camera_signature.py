@@ -55,11 +55,11 @@ class CameraSignature:
         """Width / height of the frames."""
         return max(self.shape[1], 1) / max(self.shape[0], 1)
 
-    def is_identified_by_name(self, other: "CameraSignature") -> bool:
+    def is_identified_by_name(self, other: CameraSignature) -> bool:
         """Return whether names decide if two cameras are the same, because both have one or one has no image."""
         return bool(self.name and other.name) or self.view is None or other.view is None
 
-    def alike(self, other: "CameraSignature") -> float:
+    def alike(self, other: CameraSignature) -> float:
         """Return the similarity of two cameras in -1..1, by name if both have one, else by background."""
         if self.is_identified_by_name(other):
             # Without an image, only an equal size suggests that positions are comparable.
@@ -69,7 +69,7 @@ class CameraSignature:
             return MIN_SIMILARITY if other.is_featureless and self.is_blank else -1.0
         return self.registered(other)[1]
 
-    def registered(self, other: "CameraSignature") -> tuple[np.ndarray, float]:
+    def registered(self, other: CameraSignature) -> tuple[np.ndarray, float]:
         """Return the warp from the background of `other` to this one, and their similarity; see `register`."""
         if other.edges.tobytes() not in self._registrations:
             self._registrations[other.edges.tobytes()] = register(self.edges, self.aspect, other.edges, other.aspect)

@@ -84,7 +84,7 @@ class RunVideos:
         """bool (n,): True if the video has no known problem."""
         return np.fromiter((not problem for problem in self.problems), bool, len(self))
 
-    def untried(self) -> "RunVideos":
+    def untried(self) -> RunVideos:
         """Return a copy in which videos with a problem count as never scanned."""
         digests = ["" if problem else digest for digest, problem in zip(self.digests, self.problems, strict=True)]
         return replace(self, digests=digests, problems=[""] * len(digests))
@@ -230,7 +230,7 @@ def _read(path: Path, listed: Mapping[int, Video]) -> RunVideos:
             parts = {
                 number: json.loads(file.read(f"{number}.json")) for number in {row // SHARD_SIZE for row in listed}
             }
-    except (FileNotFoundError, zipfile.BadZipFile):
+    except FileNotFoundError, zipfile.BadZipFile:
         raise ConfigError(
             f"there is no {path.name} in {path.parent}; run snakemake again to create a new plan"
         ) from None

@@ -64,7 +64,7 @@ class DifferencedVideo(VideoInput):
     display: DisplayAdjustments = field(kw_only=True)
 
     @classmethod
-    def of(cls, video: VideoInput, frames: FramesRecipe, work: Path) -> "DifferencedVideo":
+    def of(cls, video: VideoInput, frames: FramesRecipe, work: Path) -> DifferencedVideo:
         """Wrap a whole video whose pixels are those of the recipe `frames`."""
         name = digest("frame differences", [video.index.digest, video.index.frames, frames.pixels().digest])
         values = {each.name: getattr(video, each.name) for each in fields(VideoInput)}

@@ -127,7 +127,7 @@ class SegmentedExtraction:
                 LOGGER.warning("%s: the segment %s is damaged; recomputing it", self._name, file)
                 damaged.add(file)
                 delete_file(file)
-            except (StoreError, FileNotFoundError):
+            except StoreError, FileNotFoundError:
                 if not self._is_stored():
                     raise
 

@@ -5,7 +5,6 @@ from concurrent.futures import FIRST_EXCEPTION, ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from functools import partial
 from threading import Event, Semaphore
-from typing import TypeVar
 
 from features.errors import Damaged, FeaturesError, NotStored, SourceError, Transient, UserCodeError
 from features.extract.runtime.devices import Stopwatch
@@ -19,7 +18,6 @@ from features.utils.text.layout import and_more
 # job holds; the last attempt waits instead.
 VideoWork = Callable[[int, bool], bool]
 RejectCallback = Callable[[int, SourceError], None]
-_Result = TypeVar("_Result")
 _CHECK_SECONDS = 0.1  # between checks for cancellation, while a thread waits for a slot
 
 
@@ -55,7 +53,9 @@ class WorkerPool:
             self._free_slots.release()
 
 
-def map_in_threads(work: Callable[[int], _Result], rows: Sequence[int], threads: int, stop: Event) -> list[_Result]:
+def map_in_threads[Result](
+    work: Callable[[int], Result], rows: Sequence[int], threads: int, stop: Event
+) -> list[Result]:
     """Return the result of `work` for each row. An error or a signal sets `stop`, and is raised once all have ended."""
     if threads == 1 or len(rows) < 2:
         return [work(row) for row in rows]

@@ -265,7 +265,7 @@ def read_detection_cache(file: Path) -> dict[str, Any]:
     """Read the detection cache. Empty if the file is missing or damaged, since it can be rebuilt."""
     try:
         return dict(json.loads(file.read_text(encoding="utf-8")))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return {}
 
 

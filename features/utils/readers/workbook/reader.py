@@ -44,7 +44,7 @@ def read_grids(path: Path) -> dict[str, Grid]:
         source = read_in_subprocess(with_marked_errors, path)
         scanned = read_in_subprocess(read_merges_and_errors, path)
         return read_in_subprocess(_read_sheets, path, source, scanned)
-    except (Transient, MemoryError):
+    except Transient, MemoryError:
         raise DatasetError(f"{path} needs too much time or memory to read; {ADVICE}") from None
     except ValueError as error:
         if "limit exceeded" not in str(error).lower():  # the parser has a limit, too

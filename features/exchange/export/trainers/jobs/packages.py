@@ -34,7 +34,7 @@ def missing_packages(python: str, modules: tuple[str, ...]) -> str:
     command = [python, "-c", _PRINT_MISSING, *modules]
     try:
         answer = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=True)
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return f"needs Python, but {python} does not run; correct its 'python'"
     names = " ".join(PIP_NAMES.get(module, module) for module in answer.stdout.split() if module in modules)
     return names and f"lacks packages; run {quote_shell(python)} -m pip install {names}, or set its 'python'"
