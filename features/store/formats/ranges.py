@@ -103,7 +103,10 @@ class RemoteRanges:
 
     def _fetch_range(self, start: int, stop: int) -> bytes:
         """Fetch a byte range; if the server sends the whole file instead, keep it as a local copy."""
-        data = bytes(self._filesystem.cat_file(self._path, start=start, end=stop))
+        # With `start` and `end`, fsspec's HTTP client discards a whole file that a server sends for the range.
+        is_web = "http" in self._filesystem.protocol
+        window = {"headers": {"Range": f"bytes={start}-{stop - 1}"}} if is_web else {"start": start, "end": stop}
+        data = bytes(self._filesystem.cat_file(self._path, **window))
         if len(data) == self.size > stop - start:  # simple web servers send the whole file
             self._copy = _temporary_copy(lambda file: file.write(data))
             return data[start:stop]

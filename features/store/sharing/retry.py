@@ -116,7 +116,9 @@ def open_filesystem(address: str) -> tuple[Any, str]:
     try:
         from fsspec.core import url_to_fs
 
-        filesystem, path = url_to_fs(expand_login(address), **({web[1]: {"get_client": _web_client}} if web else {}))
+        # fsspec's own retries would multiply ours, and wait without a word.
+        options = {web[1]: {"get_client": _web_client, "retries": 0}} if web else {}
+        filesystem, path = url_to_fs(expand_login(address), **options)
     except ImportError as error:
         advice = "pip install 'fsspec[http]', plus s3fs for s3:// or huggingface_hub for hf://"
         raise PackageMissing(f"{address} cannot be reached ({error}); {advice}") from error
