@@ -23,7 +23,7 @@ ENTRY_BYTES = 8 * ENTRY_VALUES
 SPARE_BYTES = 256 * 2**20
 
 # File locks exclude only other processes.
-_THREADS = threading.Lock()
+_THREADS = threading.RLock()  # unlike a Lock, only its owner can release it
 os.register_at_fork(before=_THREADS.acquire, after_in_parent=_THREADS.release, after_in_child=_THREADS.release)
 
 
@@ -105,12 +105,18 @@ def _write_unless_present(file: int, number: int, array: np.ndarray) -> None:
 def _call_locked[T](function: Callable[..., T], file: int, *arguments: Any) -> T:
     """Return `function(file, *arguments)`, excluding other threads and processes.
 
-    Unlike `flock`, `lockf` also separates those that inherited the file. This is not a context manager, because Ctrl-C
+    Unlike `flock`, `lockf` also separates those that inherited the file. This uses no context manager, because Ctrl-C
     can keep one from being left, and the next read would then wait forever.
     """
-    with _THREADS:
+    try:
+        _THREADS.acquire()
         try:
             fcntl.lockf(file, fcntl.LOCK_EX)
             return function(file, *arguments)
         finally:
             fcntl.lockf(file, fcntl.LOCK_UN)
+    finally:
+        try:  # noqa: SIM105
+            _THREADS.release()
+        except RuntimeError:  # interrupted while waiting
+            pass
