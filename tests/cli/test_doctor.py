@@ -183,7 +183,7 @@ def test_onnxruntime_without_cuda_is_broken_only_with_a_gpu(monkeypatch: pytest.
 
 def test_a_version_outside_the_bounds_gets_the_tested_one(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(doctor, "version", lambda name: "17.0")
-    assert re.search(r"17.0, but .*>=18 is required; .*pip install .*av==18\.", doctor.check_package("av").says)
+    assert re.search(r"17.0, but .*>=18 is required; .*pip install .*av==19\.", doctor.check_package("av").says)
 
 
 def test_broken_decoding_names_the_tested_pyav(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -192,4 +192,4 @@ def test_broken_decoding_names_the_tested_pyav(monkeypatch: pytest.MonkeyPatch) 
 
     monkeypatch.setattr("features.video.self_test.decode_test_video", decode)
     check = doctor.check_decoding()
-    assert check.state == "broken" and "the tested version of av is 18." in check.says
+    assert check.state == "broken" and "the tested version of av is 19." in check.says

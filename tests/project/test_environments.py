@@ -170,7 +170,7 @@ def test_setup_downloads_no_weights(install: Any, tmp_path: Path) -> None:
     assert sorted(path.suffix for path in tmp_path.iterdir()) == [".pth", ".py"]
     assert len(others) == 1 and {"pip", "wheel", "--require-hashes"} <= set(others[0])
     everything = install.calls.copy()
-    assert everything[:5] == ["pip", "base", "torch-cpu", "dev", "openmmlab"]
+    assert everything[:6] == ["pip", "base", *CPU, "dev", "openmmlab"]
     install.failing = [len(install.calls) + 1]
     assert install.main("cpu") == 0 and install.calls == 2 * everything, "the bundled pip installs the same"
     install.failing = [len(install.calls) + 2]

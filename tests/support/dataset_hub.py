@@ -176,6 +176,7 @@ def served(handler: type[BaseHTTPRequestHandler]) -> Iterator[str]:
         patch.setattr(client, "ENDPOINT", url)
         patch.setattr(client, "HUGGINGFACE_CO_URL_TEMPLATE", url + "/{repo_id}/resolve/{revision}/{filename}")
         patch.setattr(client, "HF_HUB_DISABLE_XET", True)  # Xet storage uses a separate protocol
+        patch.setattr(client, "HF_HUB_ETAG_TIMEOUT", client.DEFAULT_ETAG_TIMEOUT)
         patch.setenv("HF_TOKEN", "hf_of_nobody")
         patch.setenv("HF_ENDPOINT", url)
         yield url

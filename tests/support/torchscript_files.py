@@ -4,6 +4,7 @@ from pathlib import Path
 
 import torch
 from torch import Tensor, nn
+from torch.jit._trace import trace  # no longer public, but published weights have this format
 
 
 class Part(nn.Module):
@@ -25,6 +26,6 @@ def write_program(path: Path) -> nn.Module:
     """Save a network as OpenAI does: traced, in half precision."""
     torch.manual_seed(0)
     network = Part()
-    traced = torch.jit.trace(network, torch.zeros(1, 3), check_trace=False)
+    traced = trace(network, torch.zeros(1, 3), check_trace=False)
     traced.half().save(str(path))
     return network.half()

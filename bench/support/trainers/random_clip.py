@@ -21,6 +21,7 @@ def write_random_clip(path: Path) -> None:
     """Write a network with one layer, as a TorchScript archive with the parameters of OpenAI's."""
     import torch
     from open_clip.model import CLIP
+    from torch.jit._script import script  # no longer public, but OpenAI's file has this format
 
     image = {"image_size": 16, "layers": 1, "width": 64, "patch_size": 16}
     archive = torch.nn.Module()
@@ -32,7 +33,7 @@ def write_random_clip(path: Path) -> None:
                 module.add_module(parent, torch.nn.Module())
             module = module.get_submodule(parent)
         module.register_buffer(last, value)
-    torch.jit.script(archive).save(str(path))
+    script(archive).save(str(path))
 
 
 def replace_download(package: str, folder: str) -> None:
