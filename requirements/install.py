@@ -60,7 +60,7 @@ def main(build: str) -> int:
     if build not in BUILDS:
         print(f"unknown build TORCH={build}; use one of {', '.join(BUILDS)}", file=sys.stderr)
         return 2
-    first = "setting up .venv (first run only): 660 MB to download, 2.5 GB on disk, a few minutes"
+    first = "setting up .venv (first run only): about 2.5 GB on disk, a few minutes"
     print("updating .venv" if is_installed("vad-features") else first, flush=True)
     upgrade_pip()
     with ThreadPoolExecutor(1) as background:
@@ -200,7 +200,7 @@ def install_build(build: str) -> str:
     if present and installed_build() != build:
         subprocess.run([*PIP, "uninstall", "--quiet", "--yes", *present, *cuda_libraries()], check=True)
     if build not in ("cpu", installed_build()):
-        print("  torch with CUDA needs another 4 GB", flush=True)
+        print("  torch with CUDA needs another 5 GB", flush=True)
     if build == "cuda13":
         return install_lock("torch-cuda")
     return install_from_pytorch(build) or install_lock(f"torch-{build}")

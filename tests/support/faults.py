@@ -86,7 +86,7 @@ class Fault:
             patch.setattr(os, "open", open_descriptor)
             patch.setattr(os, "pread", pread)
             patch.setattr(io, "open", open_file)
-            # As from Python 3.14 on, these ignore every error.
+            # As in Python itself, these ignore every error.
             patch.setattr(Path, "exists", lambda path, **_: os.path.exists(path))  # noqa: PTH110
             patch.setattr(Path, "is_file", lambda path, **_: os.path.isfile(path))  # noqa: PTH113
             yield

@@ -1,6 +1,6 @@
 """File operations that never take an error of the operating system for absence, damage or the end of a file.
 
-`Path.glob` ignores a denied listing. From Python 3.14 on, it ignores every error, as do `exists` and `is_file`.
+`Path.glob` ignores every error, such as a denied listing, as do `exists` and `is_file`.
 """
 
 import errno

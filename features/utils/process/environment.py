@@ -35,7 +35,7 @@ def ensure_user_name() -> None:
     """Name the user by ID if the system has no name for them, since Snakemake requires one."""
     try:
         getpass.getuser()
-    except KeyError, OSError:  # OSError since Python 3.13
+    except OSError:
         os.environ["USER"] = f"uid{os.getuid()}"
 
 

@@ -98,7 +98,7 @@ def is_transient(error: Exception) -> bool:
 
 def reject_special_file(path: Path, raises: type[FeaturesError] = SourceError) -> None:
     """Raise `raises` if the path is a pipe or a device, for example a link to /dev/zero."""
-    # From Python 3.14 on, a failed system call makes each test false, so "neither file nor folder" proves nothing.
+    # A failed system call makes each test false, so "neither file nor folder" proves nothing.
     special_types = (path.is_fifo, path.is_char_device, path.is_block_device, path.is_socket)
     is_special = not path.is_file() and any(has_type() for has_type in special_types)
     if is_special and path.parent != PROCESS_SUBSTITUTION_FOLDER:

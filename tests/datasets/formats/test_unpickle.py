@@ -4,7 +4,6 @@ import collections
 import io
 import os
 import pickle
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +12,6 @@ import pytest
 
 from features.datasets.formats.unpickle import read_plain_pickle
 from features.errors import SourceError
-from features.utils.readers import subprocess_reader
 from tests.support.pickles import nested, opcodes
 
 PLAIN: list[Any] = [
@@ -162,27 +160,10 @@ def test_crafted_pickles_give_one_line_errors(data: bytes, tmp_path: Path) -> No
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize(
-    ("data", "reason"),
-    [
-        pytest.param(
-            nested(2, 60),
-            "takes too long to parse",
-            marks=pytest.mark.skipif(
-                sys.version_info >= (3, 14), reason="tuples cache their hash, so it does not hang"
-            ),
-        ),
-        (nested(1, 200_000), r"crashes the parser \(SIGSEGV\)"),
-    ],
-    ids=["shared 60 deep", "nested 200,000 deep"],
-)
-def test_key_that_hangs_or_crashes_hashing_is_rejected(
-    data: bytes, reason: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(subprocess_reader, "BASE_CPU_SECONDS", 1)
-    (tmp_path / "clip.pkl").write_bytes(data)
+def test_key_that_crashes_hashing_is_rejected(tmp_path: Path) -> None:
+    (tmp_path / "clip.pkl").write_bytes(nested(1, 200_000))
     with pytest.raises(
-        SourceError, match=f"clip.pkl {reason}; if this happens in every run, download or copy it again"
+        SourceError, match=r"clip.pkl crashes the parser \(SIGSEGV\); if this happens in every run, download or copy it"
     ):
         read_plain_pickle(tmp_path / "clip.pkl")
 
