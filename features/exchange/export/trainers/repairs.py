@@ -24,10 +24,13 @@ def keep_given_gpu(file: str, option: str) -> Replace:
     )
 
 
-def no_pkg_resources(file: str) -> Replace:
-    """Import `packaging` directly in a copy of OpenAI's CLIP, which takes it from setuptools."""
-    texts = {"from pkg_resources import packaging": "import packaging.version"}
-    return Replace("Setuptools has dropped pkg_resources", file, texts)
+def repair_clip_loader(file: str) -> Replace:
+    """Let a copy of OpenAI's CLIP import `packaging` directly, and still read its weights, which are TorchScript."""
+    texts = {
+        "from pkg_resources import packaging": "import packaging.version",
+        "torch.jit.load(": "torch.jit._serialization.load(",
+    }
+    return Replace("Setuptools has dropped pkg_resources, and torch 2.16 has dropped torch.jit.load", file, texts)
 
 
 def numpy_int(*files: str) -> Replace:

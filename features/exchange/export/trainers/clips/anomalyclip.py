@@ -16,7 +16,7 @@ from features.exchange.export.trainers.clips.shared.text_prompts import (
     require_abnormal_test_video,
     require_clip_channels,
 )
-from features.exchange.export.trainers.repairs import ONE_LIGHTNING_PROCESS, UNSAFE_LOADING, no_pkg_resources
+from features.exchange.export.trainers.repairs import ONE_LIGHTNING_PROCESS, UNSAFE_LOADING, repair_clip_loader
 from features.exchange.export.trainers.score_order import SCORE_ORDER_NAME, SCORE_ORDER_SUMMARY, write_score_order
 from features.exchange.export.trainers.steps import (
     SAVE_SCORES,
@@ -51,7 +51,7 @@ _COLLECT_OUTPUTS = """def on_test_batch_end(self, output, *_):
 _REPAIRS: list[Replace | Environment] = [
     ONE_LIGHTNING_PROCESS,
     UNSAFE_LOADING,
-    no_pkg_resources(CLIP_LOADER),
+    repair_clip_loader(CLIP_LOADER),
     Replace(
         "Lightning 1.9 has dropped the old name of its loggers' class",
         ("src/train.py", "src/utils/instantiators.py"),

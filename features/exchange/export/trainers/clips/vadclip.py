@@ -27,7 +27,7 @@ from features.exchange.export.trainers.clips.shared.text_prompts import (
     require_clip_channels,
     require_rows,
 )
-from features.exchange.export.trainers.repairs import no_pkg_resources, unused_import
+from features.exchange.export.trainers.repairs import repair_clip_loader, unused_import
 from features.exchange.export.trainers.steps import (
     CLASS_SCORES_FILE,
     KEEP_LAST,
@@ -48,7 +48,7 @@ from features.exchange.export.trainers.steps import (
 BATCH_SIZE = 64
 _MODULES = (*CLIP_MODULES, "sklearn")
 _CLIP_LOADER = "src/clip/clip.py"
-_REPAIRS = [no_pkg_resources(_CLIP_LOADER)]
+_REPAIRS = [repair_clip_loader(_CLIP_LOADER)]
 
 
 def _vadclip_steps(export: ClipExport) -> Iterator[Step]:
