@@ -23,7 +23,6 @@ pytestmark = [
     pytest.mark.slow,
     pytest.mark.integration,
     pytest.mark.skipif(sys.platform != "linux" or not shutil.which("g++"), reason="the mock needs Linux and g++"),
-    pytest.mark.skipif(torch.version.cuda is not None, reason="the mock needs a CPU-only build of torch"),
 ]
 
 # `fit` returns only once the other models have started, so the run fails unless all three train at once.

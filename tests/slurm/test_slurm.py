@@ -253,9 +253,7 @@ class Net:
         speed = float(abs(video.open("flow")["flow"][:]).mean())
         return self.net(speed + torch.arange(float(video.frames), device=device)[:, None])[:, 0]
 """
-needs_mock_cuda = pytest.mark.skipif(
-    torch.version.cuda is not None or not which("g++"), reason="the mock needs g++ and a CPU-only build of torch"
-)
+needs_mock_cuda = pytest.mark.skipif(not which("g++"), reason="the mock needs g++")
 
 
 @pytest.mark.slow

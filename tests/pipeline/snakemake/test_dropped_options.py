@@ -93,9 +93,7 @@ def test_default_cores_get_one_note_on_a_cluster(on_site, options, notes):
 
 
 @pytest.mark.integration
-def test_environment_modules_leave_the_package_checks_on(on_site):
-    if pytest.importorskip("torch").version.cuda:
-        pytest.skip("needs a CPU-only build of torch")
+def test_environment_modules_leave_the_package_checks_on(cpu_only_torch, on_site):
     options = ["--executor=slurm", "--jobs=2", "--use-envmodules", "--default-resources", "slurm_partition=gpu"]
     result = on_site(*options, device="cuda")
     assert result.returncode == 1

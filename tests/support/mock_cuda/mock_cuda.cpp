@@ -1,4 +1,4 @@
-// Makes the device type `cuda` usable in a CPU-only build of torch. The "device memory" is host memory.
+// Makes the device type `cuda` usable without a GPU. The "device memory" is host memory.
 // This file holds only what Python cannot register: a device guard, the hooks, and zero-copy relabelling of tensors.
 #include <ATen/CPUGeneratorImpl.h>
 #include <ATen/core/TensorBase.h>
