@@ -40,10 +40,7 @@ def time_ticks(video: ReportVideo) -> list[tuple[float, str]]:
         first = step * int(np.ceil(video.delay / step))
         marks = [time - video.delay for time in range(first, int(video.delay + 0.96 * video.seconds) + 1, step)]
         return [
-            (
-                100 * at / video.seconds,
-                formatting.format_timestamp(video.delay + at + _gap_seconds_before(video, at), 0),
-            )
+            (100 * at / video.seconds, formatting.format_timestamp(video.delay + video._with_gaps(at), 0))
             for at in marks
         ]
     sizes = (base * 10**power for power in range(12) for base in (1, 2, 5))
@@ -52,14 +49,6 @@ def time_ticks(video: ReportVideo) -> list[tuple[float, str]]:
     step = next(step for step in sizes if total <= MAX_TICKS * step)
     rows = np.arange(video.frames)
     return [(100 * float(np.interp(at, numbers, rows)) / video.frames, f"{at:,}") for at in range(0, total, step)]
-
-
-def _gap_seconds_before(video: ReportVideo, at: float) -> float:
-    """Return the total duration of the recording gaps before chart time `at`, in seconds."""
-    if video.times is None or video._played is None:
-        return 0.0
-    frame = int(np.searchsorted(video._played, at, "right")) - 1
-    return float(video.times[frame] - video._played[frame])
 
 
 def plot_score_curves(
