@@ -4,7 +4,7 @@ import json
 import os
 import re
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from urllib.parse import quote
 
@@ -24,18 +24,19 @@ class FolderFilter:
     """Puts `…` for the folders above the known paths, and for the user's name where it is a whole part of a path.
 
     `known` holds paths at any depth. The current folder, the home folder and Python's folders are always known.
+    `videos` are the names of the page's videos. They only look like paths, so they keep the user's name.
     """
 
-    def __init__(self, known: object = ()) -> None:
-        user = re.escape(user_name())
+    def __init__(self, known: object = (), videos: Iterable[str] = ()) -> None:
+        name = user_name()
+        user = re.escape(name)
+        kept = {spelling for video in videos if name in video for spelling in _spellings(video)}
         self._replacements = {
             spelling: short for folder, short in _shortened_folders(known).items() for spelling in _spellings(folder)
         }
-        longest_first = sorted(self._replacements, key=len, reverse=True)
-        any_folder = "|".join(map(re.escape, longest_first))
         alternatives = [
-            f"(?P<markup>{_MARKUP})",
-            f"(?=[/.~]){_NAME_START}(?:{any_folder}){_NAME_END}",
+            rf"(?P<kept>{_MARKUP}|(?<![\w./-])(?:{_any_of(kept)})(?![\w/-]))",
+            f"(?=[/.~]){_NAME_START}(?:{_any_of(self._replacements)}){_NAME_END}",
             f"(?<=/){user}{_NAME_END}",
             f"{_NAME_START}{user}(?=/)",
         ]
@@ -44,11 +45,16 @@ class FolderFilter:
     def __call__(self, text: str) -> str:
         """Return HTML or plain text without the folders."""
         text = _CUT_NAME.sub(self._hide_cut_name, text)
-        return self._pattern.sub(lambda found: found["markup"] or self._replacements.get(found[0], HIDDEN), text)
+        return self._pattern.sub(lambda found: found["kept"] or self._replacements.get(found[0], HIDDEN), text)
 
     def _hide_cut_name(self, found: re.Match[str]) -> str:
         is_known = any(folder.rpartition("/")[2].startswith(found[1]) for folder in self._replacements)
         return "/..." if is_known else found[0]
+
+
+def _any_of(texts: Iterable[str]) -> str:
+    """Return a pattern for the longest of these texts that matches."""
+    return "|".join(map(re.escape, sorted(texts, key=len, reverse=True))) or "(?!)"
 
 
 def _shortened_folders(known: object) -> dict[str, str]:

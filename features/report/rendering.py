@@ -2,6 +2,7 @@
 
 import base64
 import hashlib
+from collections.abc import Iterable
 from functools import cache
 from importlib.resources import files
 from typing import Any
@@ -13,16 +14,17 @@ from features.report.page_paths import FolderFilter
 from features.utils.text import formatting
 
 
-def render_template(name: str, paths: object = (), **values: Any) -> str:
+def render_template(name: str, paths: object = (), video_ids: Iterable[str] = (), **values: Any) -> str:
     """Render a template, with the style sheet inlined.
 
     Templates may include `script`. The content security policy allows it by its digest and blocks all other scripts.
-    `paths` holds, at any depth, the paths that the page's messages may name; see `FolderFilter`.
+    `paths` holds, at any depth, the paths that the page's messages may name; see `FolderFilter`, also for `video_ids`.
     """
     css, script = (Markup(_read_resource(name)) for name in ("style.css", "page.js"))  # noqa: S704 (packaged files)
     digest = "sha256-" + base64.b64encode(hashlib.sha256(script.encode()).digest()).decode("ascii")
     template = _jinja_environment().get_template(name)
-    return template.render(css=css, script=script, script_digest=digest, hide_folders=FolderFilter(paths), **values)
+    hide_folders = FolderFilter(paths, video_ids)
+    return template.render(css=css, script=script, script_digest=digest, hide_folders=hide_folders, **values)
 
 
 @cache

@@ -20,7 +20,7 @@ class ModelNames:
         names.update(info.name for info in data.models)
         names.update(family.name for family in ranked_families(data.evaluation, data.models))
         self._baselines = {row.system for row in data.evaluation.rows if row.role != "model"}
-        self._hide_folders = FolderFilter(data._paths)
+        self._hide_folders = FolderFilter(data._paths, data._video_ids)
 
         longest_first = sorted((printable(name) for name in names if name), key=len, reverse=True)
         any_name = "|".join(map(re.escape, longest_first)) or "(?!)"  # without models, nothing matches
