@@ -10,9 +10,9 @@ from contextlib import suppress
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from features.errors import ConfigError, StoreError
+from features.errors import ConfigError
 from features.registry import find, names
-from features.report.runs.compare import PATH_FIELDS
+from features.report.runs.compare import PATH_FIELDS, models_by_role, read_features
 from features.report.runs.rows import KEY_DIGITS, StoredRun
 from features.store.digest import digest
 from features.store.store import Store
@@ -47,10 +47,11 @@ Networks = dict[str, list[Component]]  # by `model` or a feature's kind
 
 def find_networks(store: Store | RemoteStore, run: StoredRun) -> Networks:
     """Return the components of a run's model, and of the features that its scores depend on."""
-    label, frozen = run.models[0], run.root.frozen
+    frozen = run.root.frozen
     networks: Networks = {}
-    for role, model in {"": label, **frozen.get("members", {}).get(label, {})}.items():
-        recipes = [recipe for recipe in _recipes(store, run, model) if recipe]
+    for role, model in models_by_role(run).items():
+        features = read_features(store, run, model).values()
+        recipes = filter(None, [frozen.get("models", {}).get(model), *features])
         for kind, component in (pair for recipe in recipes for pair in _components(run, model, recipe, (role,))):
             networks.setdefault(kind, []).append(component)
     networks.pop("validation", None)  # folds have a caveat
@@ -100,25 +101,6 @@ def _distinct_name(component: Component, others: Sequence[Component]) -> str:
     return (
         f"{component.name} ({component.digest[:KEY_DIGITS]})" if is_ambiguous and component.digest else component.name
     )
-
-
-def _recipes(store: Store | RemoteStore, run: StoredRun, model: str) -> list[Any]:
-    """Return the recipes of a model and of its features: all of its config's, if the store cannot tell which."""
-    features = run.root.features_of(model)
-    if key := run.root.named.get("scores", {}).get(f"{run.dataset}/{model}"):
-        with suppress(StoreError):
-            features = {kind: features[kind] for kind in _input_kinds(store, "scores", key, list(features))}
-    return [run.root.frozen.get("models", {}).get(model), *features.values()]
-
-
-def _input_kinds(store: Store | RemoteStore, kind: str, key: str, candidates: Sequence[str]) -> Iterator[str]:
-    """Yield the kinds of an artifact's direct and indirect inputs. Asking its recipe would import plug-ins."""
-    with store.open(kind, key) as artifact:
-        inputs = artifact.meta["inputs"]
-    for read in filter(inputs.get, candidates):
-        yield read
-        first = inputs[read] if isinstance(inputs[read], str) else inputs[read][0]
-        yield from _input_kinds(store, read, first, [each for each in candidates if each != read])
 
 
 def _components(
