@@ -1,6 +1,7 @@
 """The report's curves of what the models logged in training, such as their loss."""
 
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain, cycle, product
 from typing import Any
 
 import numpy as np
@@ -8,10 +9,10 @@ from markupsafe import Markup
 
 from features.models.history import COUNTERS, Entry, read_histories
 from features.report.charts import (
+    DASHES,
     MAX_CURVE_POINTS,
     LineStyle,
     add_axes,
-    assign_line_styles,
     styled_figure,
     swatch,
     to_inline_svg,
@@ -20,6 +21,7 @@ from features.report.data import TrainingCurve
 
 MAX_CHARTS, MAX_LINES = 24, 24
 MAX_SINGLE_VALUES = 48
+PART_WIDTHS = (1.25, 2.5, 0.75, 3.25)  # with `DASHES`, a pattern for each of `MAX_LINES`
 
 
 def read_training_curves(label: str, method: str, statistics: Mapping[str, Any]) -> Iterator[TrainingCurve]:
@@ -35,7 +37,7 @@ def read_training_curves(label: str, method: str, statistics: Mapping[str, Any])
             counter, x = _counter(entries)
             y = np.array([entry[quantity] for entry in entries], np.float64)
             name = ", ".join(filter(None, [label, fold, part]))
-            yield TrainingCurve(method, quantity, counter, name, _averaged(x), _averaged(y), float(y[-1]))
+            yield TrainingCurve(method, quantity, counter, label, name, _averaged(x), _averaged(y), float(y[-1]))
 
 
 def _is_number(value: Any) -> bool:
@@ -65,10 +67,11 @@ def _averaged(values: np.ndarray) -> tuple[float, ...]:
     return tuple(float(part.mean()) for part in np.array_split(values, min(len(values), MAX_CURVE_POINTS // 2)))
 
 
-def training_context(curves: Sequence[TrainingCurve]) -> dict[str, Any]:
+def training_context(curves: Sequence[TrainingCurve], model_styles: Mapping[str, LineStyle]) -> dict[str, Any]:
     """Return the template variables of the section: its charts, its single values, and how many series are left out.
 
-    A series of one point, as from one epoch or a final metric, is shown as a number.
+    A series of one point, as from one epoch or a final metric, is shown as a number. `model_styles` are the
+    page's line styles, by model.
     """
     points = [curve for curve in curves if len(curve.x) == 1][:MAX_SINGLE_VALUES]
     groups: dict[tuple[str, str, str], list[TrainingCurve]] = {}
@@ -76,7 +79,7 @@ def training_context(curves: Sequence[TrainingCurve]) -> dict[str, Any]:
         if len(curve.x) > 1:
             groups.setdefault((curve.method, curve.quantity, curve.counter), []).append(curve)
     shown = [group[:MAX_LINES] for group in groups.values()][:MAX_CHARTS]
-    styles = assign_line_styles([curve.name for group in shown for curve in group], [])
+    styles = _curve_styles([curve for group in shown for curve in group], model_styles)
     charts = [
         {
             "method": group[0].method,
@@ -92,6 +95,16 @@ def training_context(curves: Sequence[TrainingCurve]) -> dict[str, Any]:
         "single_values": [(point.name, point.quantity, f"{point.last:.4g}") for point in points],
         "hidden_curves": len(curves) - len(points) - sum(map(len, shown)),
     }
+
+
+def _curve_styles(curves: Sequence[TrainingCurve], model_styles: Mapping[str, LineStyle]) -> dict[str, LineStyle]:
+    """Give each model's first curve its style, and its further folds or blocks other patterns in the same colour."""
+    styles: dict[str, LineStyle] = {}
+    for model, style in model_styles.items():
+        names = dict.fromkeys(curve.name for curve in curves if curve.model == model)
+        patterns = (LineStyle(style.colour, dashes, width) for width, dashes in cycle(product(PART_WIDTHS, DASHES)))
+        styles.update(zip(names, chain([style], patterns), strict=False))
+    return styles
 
 
 def _plot(curves: Sequence[TrainingCurve], styles: Mapping[str, LineStyle]) -> Markup:

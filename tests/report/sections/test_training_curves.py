@@ -1,17 +1,26 @@
 """The curves of what models logged in training."""
 
+import re
+
 import numpy as np
 import pytest
 
 from features.models.history import read_histories
+from features.report.charts import assign_line_styles
+from features.report.data import ReportData, ReportVideo
+from features.report.page import render_page
 from features.report.rendering import render_template
-from features.report.sections.training_curves import read_training_curves, training_context
+from features.report.sections.training_curves import MAX_LINES, read_training_curves, training_context
 from features.store.store import Store
 from tests.support.lab import finished, template  # noqa: F401
 
 
 def curves(history, label="idea"):
     return list(read_training_curves(label, "idea.py:Model", {"history": history}))
+
+
+def context_of(drawn):
+    return training_context(drawn, assign_line_styles([curve.model for curve in drawn], []))
 
 
 @pytest.mark.parametrize(
@@ -34,21 +43,34 @@ def test_text_separates_curves_and_a_missing_value_leaves_a_gap():
     assert [curve.name for curve in drawn] == ["idea, phase a", "idea, phase b"] and np.isnan(drawn[1].y).all()
     (scattered,) = curves([{"note": f"batch {step}", "step": step, "loss": 1 / step} for step in range(1, 2001)])
     assert len(scattered.y) == 300 and scattered.last == 1 / 2000
-    assert len(training_context([*drawn, scattered])["training"]) == 1  # the others have one point each
+    assert len(context_of([*drawn, scattered])["training"]) == 1  # the others have one point each
 
 
 def test_names_are_escaped_and_left_out_curves_are_counted(monkeypatch):
     monkeypatch.setattr("features.report.sections.training_curves.MAX_CHARTS", 1)
-    page = render_template("training.html", **training_context(curves([{"<b>": 1, "other": 2}] * 2, "<i>")))
+    page = render_template("training.html", **context_of(curves([{"<b>": 1, "other": 2}] * 2, "<i>")))
     assert "<b>" not in page and "<i>" not in page and "1 more series" in page
 
 
+def test_a_model_has_one_colour_on_the_whole_page():
+    """Only the second model trains, and it has the most curves that a chart shows."""
+    history = [{"phase": f"p{phase}", "epoch": epoch, "loss": 1} for phase in range(MAX_LINES) for epoch in (0, 1)]
+    video = ReportVideo("a", 3, curves={"first": np.arange(3.0), "idea": np.arange(3.0)})
+    data = ReportData("d", "c", "w", videos=[video], scorers=["first", "idea"], training=curves(history))
+
+    legend = re.findall(r'style="(stroke: [^"]*)"/></svg> <bdi>(?:<code>)?idea(,?)', render_page(data))
+    (on_cards,) = (style for style, is_part in legend if not is_part)
+    in_training = [style for style, is_part in legend if is_part]
+    assert in_training[0] == on_cards and len(set(in_training)) == MAX_LINES
+    assert {style.partition(";")[0] for style in in_training} == {"stroke: var(--green)"}
+
+
 def test_a_series_of_one_point_is_a_number():
-    context = training_context(curves([{"epoch": 1, "loss": 3}, {"epoch": 2, "loss": 2, "<b>": 0.125}]))
+    context = context_of(curves([{"epoch": 1, "loss": 3}, {"epoch": 2, "loss": 2, "<b>": 0.125}]))
     assert [chart["quantity"] for chart in context["training"]] == ["loss"]
     assert context["single_values"] == [("idea", "<b>", "0.125")] and not context["hidden_curves"]
 
-    page = render_template("training.html", **training_context(curves([{"<b>": 0.125}])))
+    page = render_template("training.html", **context_of(curves([{"<b>": 0.125}])))
     assert ">0.125<" in page and "<svg" not in page and "<b>" not in page
 
 
