@@ -3,6 +3,7 @@
 #include <ATen/CPUGeneratorImpl.h>
 #include <ATen/core/TensorBase.h>
 #include <ATen/detail/CUDAHooksInterface.h>
+#include <ATen/native/transformers/attention.h>
 #include <c10/core/CPUAllocator.h>
 #include <c10/core/impl/DeviceGuardImplInterface.h>
 
@@ -62,6 +63,8 @@ C10_REGISTER_GUARD_IMPL(CUDA, Guard)
 // torch has created its default hooks before any library can register others. Neither class has data members.
 static_assert(sizeof(Hooks) == sizeof(at::CUDAHooksInterface));
 static auto* hooks = new (const_cast<at::CUDAHooksInterface*>(&at::detail::getCUDAHooks())) Hooks;
+// A CUDA build would ask the card for its kernel of attention.
+static bool plain_attention = (at::native::_fused_sdp_choice_stub.set_cuda_dispatch_ptr(nullptr), true);
 
 // Points `target` at the memory and layout of `source`, and labels it with `index` (-1 is the CPU).
 extern "C" void rebind(TensorImpl* target, TensorImpl* source, int index) {
