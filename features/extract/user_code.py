@@ -39,6 +39,7 @@ from features.user_code.hashing.option_files import (
     watched_options,
 )
 from features.user_code.hashing.training_code import training_dependencies
+from features.user_code.mapping_order import MAPPING_ORDER, TOP_LEVEL, read_orders
 from features.user_code.modules import Program
 from features.user_code.provenance import record_loaded
 from features.user_code.references import IN_MEMORY, short_reference, split_reference
@@ -385,10 +386,7 @@ class UserCode:
 
     def call(self, function: Callable[..., Any], *arguments: Any, options: bool = False) -> Any:
         """Call a function with the supplied values that it has parameters for and, if asked, the recipe's options."""
-        try:
-            named = dict(read_parameters(function))
-        except ValueError:  # a built-in without a signature
-            named = {}
+        named = _parameters(function)
         keywords = {name: value for name, value in self._supplied.items() if name in named}
         if "seed" in named and (self._recipe.seed is not None or named["seed"].default is inspect.Parameter.empty):
             keywords["seed"] = self._recipe.seed or 0
@@ -428,6 +426,20 @@ class UserCode:
             LOGGER.warning(message, self._recipe.backend, listed)
         return {OPENED_FILES: record} if record else {}
 
+    def option_orders(self) -> dict[str, list[str]]:
+        """Return the orders that the code can see: those of its mappings and its `**options`. It must be imported."""
+        orders = read_orders(self.options)
+        named = {*_parameters(self._target), *KEY_OPTIONS}
+        unnamed = [name for name in self.options if name not in named]
+        if len(unnamed) > 1:
+            orders[TOP_LEVEL] = unnamed
+        return orders
+
+    def order_statistics(self) -> dict[str, Any]:
+        """Return the statistic of `option_orders`; {} if there are none."""
+        orders = self.option_orders()
+        return {MAPPING_ORDER: orders} if orders else {}
+
     def files_written_since(self, earlier: UserCode) -> dict[str, str]:
         """Return the record of the files that this code has read, and that changed after `earlier` was loaded."""
         return self.watch.record(after=earlier.watch.started)
@@ -449,6 +461,13 @@ class UserCode:
         return {
             name: was for name, was in record.items() if os.path.relpath(locate_recorded(name, self.folder)) in paths
         }
+
+
+def _parameters(target: Callable[..., Any]) -> Mapping[str, inspect.Parameter]:
+    try:
+        return read_parameters(target)
+    except ValueError:  # a built-in without a signature
+        return {}
 
 
 def is_in_cache(path: str) -> bool:

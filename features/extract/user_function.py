@@ -23,6 +23,7 @@ from features.extract.user_code import (
 from features.recipe import Context
 from features.store.artifact import ArtifactWriter
 from features.user_code.hashing.declarations import parameters_of
+from features.user_code.mapping_order import MAPPING_ORDER, find_reordered
 from features.user_code.references import IN_MEMORY, split_reference
 from features.user_code.running.function_objects import registered_function
 from features.user_code.running.process import ScriptEnvironment
@@ -174,6 +175,11 @@ def own_functions(recipe: FeatureRecipe) -> list[UserFunctionRecipe]:
     return [each for each in (recipe, *recipe.backends) if isinstance(each, UserFunctionRecipe)]
 
 
+def has_other_order(recipe: FeatureRecipe, statistics: Mapping[str, Any]) -> bool:
+    """Return whether a feature's function got a mapping in another order for the artifact with these statistics."""
+    return any(find_reordered(statistics.get(MAPPING_ORDER, {}), each.options) for each in own_functions(recipe))
+
+
 def own_environment(recipe: FeatureRecipe) -> Callable[[], AbstractContextManager[None]]:
     """Return a context that keeps the variables that a feature's functions set from others in the same process."""
     return ScriptEnvironment().active if own_functions(recipe) else nullcontext
@@ -187,7 +193,7 @@ def as_float32(values: np.ndarray) -> np.ndarray:
 
 @contextmanager
 def noting_opened_files(out: ArtifactWriter) -> Iterator[None]:
-    """Record in an artifact which files outside its key were read by the functions that this thread calls."""
+    """Record in an artifact what its key lacks of the functions that this thread calls: files read, and orders."""
     called: set[UserCode] = set()
     token = _called.set(called)
     try:
@@ -195,4 +201,4 @@ def noting_opened_files(out: ArtifactWriter) -> Iterator[None]:
     finally:
         _called.reset(token)
     for code in called:
-        out.note(**code.opened_files())
+        out.note(**code.opened_files(), **code.order_statistics())

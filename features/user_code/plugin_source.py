@@ -39,14 +39,26 @@ def read_source_digests(recipe: type) -> dict[str, str]:
 loaded_source_digests = cache(read_source_digests)
 
 
-def plugin_classes(value: object) -> Iterator[type]:
-    """Yield the classes of installed plug-ins among a recipe and the recipes nested in it."""
+def nested_recipes(value: object) -> Iterator[BaseModel]:
+    """Yield a recipe and the recipes nested in it."""
     if isinstance(value, BaseModel):
-        package = type(value).__module__.partition(".")[0]
-        if package != "features" and hasattr(value, "backend") and package in plugin_packages():
-            yield type(value)
+        if hasattr(value, "backend"):
+            yield value
         for name in type(value).model_fields:
-            yield from plugin_classes(getattr(value, name))
+            yield from nested_recipes(getattr(value, name))
+
+
+def plugin_recipes(value: object) -> Iterator[BaseModel]:
+    """Yield the recipes of installed plug-ins among a recipe and the recipes nested in it."""
+    for recipe in nested_recipes(value):
+        package = type(recipe).__module__.partition(".")[0]
+        if package != "features" and package in plugin_packages():
+            yield recipe
+
+
+def plugin_classes(value: object) -> Iterator[type]:
+    """Yield the classes of `plugin_recipes`."""
+    return map(type, plugin_recipes(value))
 
 
 def plugin_name(recipe: type) -> str:

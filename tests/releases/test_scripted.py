@@ -49,7 +49,12 @@ def test_the_files_of_each_seed_are_exported(features):
         assert next(folder.rglob("train.log")).read_text() == f"seed {seed}"
 
 
-def test_a_run_reuses_every_feature_model_and_score():
+@pytest.mark.parametrize("bonus", ['"fall": 2, "hall": 1', '"hall": 1, "fall": 2'], ids=["as it was", "reordered"])
+def test_a_run_reuses_every_feature_model_and_score(bonus):
+    """The release recorded no order of a mapping."""
+    config = Path("config.yaml")
+    config.write_text(config.read_text().replace('"fall": 2, "hall": 1', bonus))
+    assert bonus in config.read_text()
     released = stored_results()
     package.run("config.yaml", cores=1)
     assert stored_results() == released

@@ -31,6 +31,9 @@ def reading(clips):
     with open("prompt" + ".txt") as file:
         return clips.mean((2, 3, 4)) + len(file.read())
 
+def first(clips, gains):
+    return np.full((len(clips), 1), next(iter(gains.values())))
+
 def declaring(clips, stateless=False):
     return clips.mean((2, 3, 4))
 
@@ -101,6 +104,13 @@ def test_the_join_records_the_files_that_any_segment_opened(lab, edited):
     record = stored("store")["statistics"]["opened_files"]
     assert "prompt.txt" in record
     assert changed_files(record, lab.folder) == ["prompt.txt"] * edited
+
+
+def test_segments_with_another_order_of_a_mapping_are_computed_again(lab):
+    assert 0 < run_jobs(plan_of(lab, "first", stateless=True, gains={"a": 1, "b": 2}), slice(2)) < 200
+    assert run_jobs(plan_of(lab, "first", stateless=True, gains={"b": 2, "a": 1})) == 200
+    statistics = stored("store")["statistics"]
+    assert statistics["arrays"]["features"]["min"] == 2 and statistics["mapping_order"] == {"gains": ["b", "a"]}
 
 
 @pytest.mark.parametrize(("name", "is_own"), [("declaring", True), ("looking_up", True), ("forwarding", False)])

@@ -8,6 +8,8 @@ A stored model has these parts:
 - Statistic `fit_changes_version`: the format of these two; 1 if absent. Scoring rejects a later one.
 - Statistics `opened_files`, `fit_outputs`: path -> SHA-256, for files that the key does not cover: those that `fit`
   read, and those that it wrote.
+- Statistic `mapping_order`: place -> names, for each mapping among the options; also in scores and features. Absent
+  before 0.19.0, and if there is no mapping.
 - Statistic `opened_store`: whether the code opened a store itself; also in scores, and in features if true. Only
   from 0.2.0 to 0.17.0.
 - Statistic `validation_sources`: the digests of the videos that `fit` got as `validation`. Absent before 0.3.0.

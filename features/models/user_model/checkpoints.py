@@ -1,21 +1,24 @@
 """The folders in which a training keeps its work between attempts, and whether an attempt may resume from them."""
 
+import json
 import logging
 import math
 import os
 import shutil
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from itertools import count
 from pathlib import Path
+from typing import Any
 
 from features.datasets.annotations.folder_annotations import format_first_few
 from features.errors import UserCodeError
 from features.extract.user_code import UserCode
 from features.models.user_model.fit_effects import NotRestored
 from features.models.user_model.fit_files import FitFiles
-from features.utils.files.atomic import make_folder
+from features.user_code.mapping_order import Orders, describe_order, find_reordered
+from features.utils.files.atomic import make_folder, write_text
 from features.utils.text.quoting import quote_shell
 
 LOGGER = logging.getLogger(__name__)
@@ -68,6 +71,11 @@ class Checkpoints:
         return self.job_folder / "export"
 
     @property
+    def _orders(self) -> Path:
+        """The file with the order of the mappings that the class got."""
+        return self.job_folder / "orders.json"
+
+    @property
     def _marker(self) -> Path:
         """The file with which the user asks to resume from work that was set aside."""
         return self.job_folder / "resume"
@@ -91,6 +99,16 @@ class Checkpoints:
     def has_work(self) -> bool:
         """Return whether an earlier attempt has left anything to resume from."""
         return self.finished.exists() or any(names for _, _, names in os.walk(self.folder))
+
+    def save_orders(self, orders: Orders) -> None:
+        """Record the order of the class's mappings, for the next attempt."""
+        if orders:
+            write_text(self._orders, json.dumps(orders))
+
+    def changed_orders(self, options: Mapping[str, Any]) -> list[str]:
+        """Name the orders among these options that an earlier attempt got otherwise."""
+        recorded = json.loads(self._orders.read_bytes()) if self._orders.exists() else {}
+        return [*map(describe_order, find_reordered(recorded, options))]
 
     def with_folds(self) -> list[Checkpoints]:
         """Return these checkpoints and those of each fold in them."""
@@ -145,7 +163,7 @@ class Checkpoints:
         return max((file.lstat().st_mtime for file in self.folder.rglob("*")), default=math.inf)
 
     def prepare(self, code: UserCode) -> FitFiles:
-        """Start an attempt. The work of earlier ones is set aside if a file that they read has changed."""
+        """Start an attempt. The work of earlier ones is set aside if a file or order that they read has changed."""
         code.watch.ignored_folders += [self.folder, self.job_folder]
         if requested := self.requested():
             self._restore(requested)
@@ -154,7 +172,8 @@ class Checkpoints:
             shown = os.path.relpath(self.folder)
             if requested:
                 files.accept_changes()
-            if not (changed := [] if requested else files.changed("input")):
+            changed = [] if requested else [*files.changed("input"), *self.changed_orders(code.options)]
+            if not changed:
                 LOGGER.info("resuming from %s", shown)
                 if unclear := files.changed("unclear"):
                     message = "%s changed since the checkpoints in %s were begun; unless fit wrote it, raise 'version'"

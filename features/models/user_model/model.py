@@ -116,6 +116,7 @@ class UserClassModel(Model[UserClassRecipe]):
             self._code.running() as cls,
             score_disabled(cls) if self.recipe.fit_code else nullcontext(),
         ):
+            checkpoints.save_orders(self._code.option_orders())
             fitted = Instance(self._code, self._construct(self._code, cls))
             result = self._code.call(_supply(fitted.value.fit, log, checkpoints.folder, validation), list(videos))
             if result is None:
@@ -125,7 +126,7 @@ class UserClassModel(Model[UserClassRecipe]):
             else:
                 returned = ""
             arrays, rest = split_state(None if returned else result)
-        statistics = files.statistics() | FitCheck().statistics()
+        statistics = files.statistics() | self._code.order_statistics() | FitCheck().statistics()
         fresh = new_instance(fitted, self._create, warn=True)
         effects = find_effects(fitted, fresh, rest, self._code.training_code().unused)
         effects.warn_if_large(self._code.where)
@@ -196,6 +197,7 @@ class UserClassModel(Model[UserClassRecipe]):
         read = require_outputs(instance.code, outputs)
         writer.close()
         out.note(**instance.code.opened_files(besides=outputs), **({OUTPUTS: read} if read else {}))
+        out.note(**instance.code.order_statistics())
 
     def _restore(self, model: Artifact, effects: FitEffects, check: FitCheck) -> Instance:
         """Return an instance as `fit` left it."""

@@ -1,7 +1,7 @@
 """Stored results that a run would reuse, although something that their key does not cover has changed."""
 
 import inspect
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -15,8 +15,15 @@ from features.pipeline.state.run import Run
 from features.recipe import Recipe
 from features.store.inspection.provenance import metadata_if_stored, trace_provenance
 from features.store.store import Store
+from features.user_code.mapping_order import MAPPING_ORDER, Orders, describe_order, find_reordered, plugin_options
 from features.user_code.modules import is_installed
-from features.user_code.plugin_source import METADATA_FIELD, plugin_classes, plugin_name, read_source_digests
+from features.user_code.plugin_source import (
+    METADATA_FIELD,
+    plugin_classes,
+    plugin_name,
+    plugin_recipes,
+    read_source_digests,
+)
 from features.user_code.running.opened_files import OPENED_FILES, OPENED_STORE, STORE_REFUSAL, changed_files
 from features.utils.text.layout import and_more
 
@@ -33,7 +40,7 @@ class Change(NamedTuple):
 
 
 def require_current_results(run: Run) -> None:
-    """Raise ConfigError if stored results come from files or code that have changed since.
+    """Raise ConfigError if stored results come from files, code or the order of a mapping that have changed since.
 
     Raises DatasetError for a stored import that is wrong.
     """
@@ -78,10 +85,13 @@ def _find_changes(run: Run) -> Iterator[Change]:
 def _changed_inputs(
     store: Store, name: str, recipe: UserCodeRecipe, artifacts: list[tuple[str, str]], learned: str
 ) -> Iterator[Change]:
-    """Yield the changes in what the user's code has opened for these artifacts, each given as (kind, key)."""
+    """Yield the changes in the files and orders that the user's code got for these artifacts, each as (kind, key)."""
     statistics = [each for kind, key in artifacts for each in read_statistics(store, kind, key)]
     if any(each.get(OPENED_STORE) for each in statistics):
         yield Change(f"{name}: the stored results may be outdated", STORE_REFUSAL)
+
+    orders = [each.get(MAPPING_ORDER, {}) for each in statistics]
+    yield from _changed_orders(name, orders, recipe.options, _advice_on_orders(learned))
 
     changed = {file for each in statistics for file in changed_files(each.get(OPENED_FILES), recipe.folder)}
     own = [file for file in changed if not is_in_cache(file)]
@@ -96,6 +106,20 @@ def _advice_on_files(learned: str) -> str:
     if learned:  # the scoring config has no such options
         return f"restore it, or train {learned} again: in its config, {options}"
     return f"to recompute them, {options}"
+
+
+def _advice_on_orders(learned: str) -> str:
+    if learned:
+        return f"train {learned} again: in its config, raise 'version'"
+    return "raise 'version' to recompute them"
+
+
+def _changed_orders(name: str, records: list[Orders], options: Mapping[str, Any], advice: str) -> Iterator[Change]:
+    """Yield a change for each mapping among the options that one of the records has in another order."""
+    for record in records:
+        for place, names in find_reordered(record, options).items():
+            problem = f"{name}: {describe_order(place)} changed since the stored results were computed"
+            yield Change(problem, f"restore it ({', '.join(names)}), or {advice}")
 
 
 def _own_features(stages: Stages) -> Iterator[tuple[str, Recipe, UserCodeRecipe]]:
@@ -131,7 +155,9 @@ def _changed_plugins(run: Run) -> Iterator[Change]:
     """Yield one change for each plug-in. Only a release vouches for its `version`, so one in a checkout is edited."""
     changes: dict[type, Change] = {}
     for name, recipe, kind, keys in _stored_by_plugins(run):
-        records = [metadata_if_stored(run.store, kind, key).get(METADATA_FIELD) or {} for key in keys]
+        metadata = [metadata_if_stored(run.store, kind, key) for key in keys]
+        yield from _changed_plugin_orders(name, recipe, metadata)
+        records = [each.get(METADATA_FIELD) or {} for each in metadata]
         for plugin in plugin_classes(recipe):
             if files := _changed_sources(plugin, records):
                 problem = f"{name}: {', '.join(files)} changed since the stored results were computed"
@@ -139,6 +165,13 @@ def _changed_plugins(run: Run) -> Iterator[Change]:
                 is_released = is_installed(Path(inspect.getfile(plugin)))
                 changes.setdefault(plugin, Change(problem, advice, is_routine=is_released))
     yield from changes.values()
+
+
+def _changed_plugin_orders(name: str, recipe: Recipe, metadata: Sequence[Mapping[str, Any]]) -> Iterator[Change]:
+    for own in plugin_recipes(recipe):
+        records = [each.get(MAPPING_ORDER, {}).get(plugin_name(type(own)), {}) for each in metadata]
+        advice = f"raise `version` in {type(own).__name__} to recompute them"
+        yield from _changed_orders(name, records, plugin_options(own), advice)
 
 
 def _changed_sources(plugin: type, records: list[Mapping[str, Any]]) -> list[str]:

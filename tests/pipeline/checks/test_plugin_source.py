@@ -38,10 +38,10 @@ def compute(lab, monkeypatch):
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
     registry._plugin_entries.cache_clear()
 
-    def in_a_new_process(source):
+    def in_a_new_process(source, **options):
         Path(folder, "level_plugin.py").write_text(source)
         sys.modules.pop("level_plugin", None)
-        return features.compute("videos/test/läufer.mp4", clips="level")["clips"]
+        return features.compute("videos/test/läufer.mp4", clips={"backend": "level", **options})["clips"]
 
     yield in_a_new_process
     sys.modules.pop("level_plugin", None)
@@ -70,6 +70,18 @@ def test_tracked_source_is_part_of_the_key(compute, caplog):
     assert compute(tracked.replace("41", "42"))["features"][:].item() == 42 and not caplog.text
     with pytest.raises(ConfigError, match="changed since"):
         unfreeze_recipe(first.meta["recipe"])
+
+
+def test_a_reordered_mapping_is_refused_until_the_version_is_raised(compute):
+    plugin = PLUGIN.replace("# option", "gains: dict[str, float]").replace("pass", "self.gains = recipe.gains")
+    plugin = plugin.replace("41.0", "next(iter(self.gains.values()))")
+    assert compute(plugin, gains={"a": 1, "b": 2})["features"][:].item() == 1
+    assert compute(plugin, gains={"a": 1, "b": 2})["features"][:].item() == 1
+    with pytest.raises(ConfigError, match=r"order of 'gains' changed.*restore it \(a, b\).*`version` in LevelRecipe"):
+        compute(plugin, gains={"b": 2, "a": 1})
+
+    raised = plugin.replace("    gains:", "    version: ClassVar[int] = 2\n    gains:")
+    assert compute(raised, gains={"b": 2, "a": 1})["features"][:].item() == 2
 
 
 def test_failure_names_the_line_in_the_plug_in(compute):

@@ -42,4 +42,7 @@ def _is_outdated(checkpoints: Checkpoints, stage: ModelStage) -> bool:
     model = stage.recipe._unwrapped
     if not isinstance(model, UserCodeRecipe):
         return False
-    return any(changed_entries(read_journal(each.journal, model.folder), "input") for each in checkpoints.with_folds())
+    return any(
+        changed_entries(read_journal(each.journal, model.folder), "input") or each.changed_orders(model.options)
+        for each in checkpoints.with_folds()
+    )

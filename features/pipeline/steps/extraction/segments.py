@@ -13,7 +13,7 @@ from functools import partial
 from itertools import pairwise
 from pathlib import Path
 from threading import Event, Lock
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -23,7 +23,7 @@ from features.extract.cuts import STATES, Segment, split_into_segments
 from features.extract.feature import VideoInput
 from features.extract.join import ORIGIN, UNVERIFIED_READS, SegmentWriter, join_segments
 from features.extract.runtime.own_code import plugins_on
-from features.extract.user_function import noting_opened_files
+from features.extract.user_function import has_other_order, noting_opened_files
 from features.pipeline.jobs.artifact_wait import POLL_SECONDS
 from features.pipeline.jobs.job import raise_if_cancelled, sleep
 from features.pipeline.jobs.job_logging import LOGGER
@@ -175,7 +175,7 @@ class SegmentedExtraction:
             ):
                 if acquired and not self._is_usable(file):
                     if file.exists():
-                        LOGGER.info("%s: the segment %s was read by an inexact seek; recomputing it", self._name, file)
+                        LOGGER.info("%s: the segment %s is outdated; recomputing it", self._name, file)
                         delete_file(file)
                     self._compute(segment, file, at_once)
             if not acquired:
@@ -183,10 +183,12 @@ class SegmentedExtraction:
         self._report(segment, segment.stop - segment.start)
 
     def _is_usable(self, file: Path) -> bool:
-        """Return whether a segment is stored and, once the index is final, was made from the right pixels."""
+        """Return whether a segment is stored, with these options and, once the index is final, the right pixels."""
         index = self._video.source.index
         try:
-            return file.exists() and (bool(index.provisional) or spans_match(index, _unverified_reads(file)))
+            if not file.exists() or has_other_order(self._work.recipe, _statistics(file)):
+                return False
+            return bool(index.provisional) or spans_match(index, _unverified_reads(file))
         except FileNotFoundError:  # another job is replacing it
             return False
 
@@ -292,20 +294,22 @@ def _key(file: Path) -> str:
     return file.name.partition(".")[0]
 
 
+def _statistics(file: Path) -> dict[str, Any]:
+    with Artifact(file) as stored:
+        return dict(stored.meta["statistics"])
+
+
 def _states(file: Path) -> dict[int, State]:
     """Read a stored segment's state before each of its checkpoints."""
-    with Artifact(file) as stored:
-        return {int(frame): tuple(state) for frame, state in stored.meta["statistics"][STATES].items()}
+    return {int(frame): tuple(state) for frame, state in _statistics(file)[STATES].items()}
 
 
 def _unverified_reads(file: Path) -> Spans:
     """Read the checksums of the frames that a stored segment received through a provisional index."""
-    with Artifact(file) as stored:
-        return {int(first): bytes.fromhex(span) for first, span in stored.meta["statistics"][UNVERIFIED_READS].items()}
+    return {int(first): bytes.fromhex(span) for first, span in _statistics(file)[UNVERIFIED_READS].items()}
 
 
 def _excerpt(piece: SegmentRange, untrimmed: Sequence[str]) -> ArtifactExcerpt:
     """Open the frames that a piece covers in its segment file."""
-    with Artifact(piece.file) as stored:
-        origin = stored.meta["statistics"][ORIGIN]
+    origin = _statistics(piece.file)[ORIGIN]
     return ArtifactExcerpt(piece.file, range(piece.frames.start - origin, piece.frames.stop - origin), untrimmed)
