@@ -11,13 +11,14 @@ import logging
 import pickle
 import secrets
 import sys
+from annotationlib import ForwardRef
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import cache, cached_property
 from itertools import count
 from pathlib import Path
 from types import CodeType, FunctionType, MappingProxyType, MethodType, ModuleType, SimpleNamespace
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, ParamSpec, TypeAliasType, TypeVar, TypeVarTuple
 
 from features.errors import ConfigError
 from features.user_code.modules import is_installed
@@ -35,8 +36,9 @@ class Registered(NamedTuple):
 _functions: dict[str, Registered] = {}
 # Other special names may hold values, as `__pydantic_fields__` has a model's defaults.
 _BOOKKEEPING = frozenset({
-    "__annotations__", "__builtins__", "__cached__", "__dict__", "__doc__", "__file__", "__firstlineno__", "__loader__",
-    "__path__", "__slotnames__", "__spec__", "__warningregistry__", "__weakref__", "_abc_impl",
+    "__annotate__", "__annotate_func__", "__annotations__", "__annotations_cache__", "__conditional_annotations__",
+    "__builtins__", "__cached__", "__classdictcell__", "__dict__", "__doc__", "__file__", "__firstlineno__",
+    "__loader__", "__path__", "__slotnames__", "__spec__", "__warningregistry__", "__weakref__", "_abc_impl",
 })  # fmt: skip
 
 
@@ -114,6 +116,15 @@ def _describe(value: Any) -> Any:
     if torch and isinstance(value, torch.Tensor):  # its pickle has a memory address
         flat = value.detach().cpu().reshape(-1).clone(memory_format=torch.contiguous_format)
         return [str(value.dtype), *value.shape, hashlib.sha256(flat.view(torch.uint8).numpy()).digest()]
+    if isinstance(value, ForwardRef):  # a field's type that only a type checker imports. It holds all the globals
+        return [value.__forward_arg__]
+    if isinstance(value, TypeVar | TypeVarTuple | ParamSpec | TypeAliasType):  # pickle finds only a module's
+        return [value.__name__]
+    return _describe_code(value)
+
+
+def _describe_code(value: Any) -> Any:
+    """Return the parts of a function, class or module; None for any other value."""
     match value:
         case CodeType():
             return [value.co_code, value.co_names, value.co_varnames, value.co_consts, value.co_exceptiontable]

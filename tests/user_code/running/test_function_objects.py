@@ -4,6 +4,7 @@ import os
 import subprocess
 import sys
 import threading
+import typing
 
 import pytest
 
@@ -31,6 +32,12 @@ CELLS = {
     "parameter name": "def g(k{0}=0, **rest): return k{0}\ndef f(x): return g(k2=1)",
     "tensor's slice": "k = torch.full((3, 3), {})[:1, 0], torch.zeros(0, 2)\ndef f(x): return k",
     "cached": "@functools.cache\ndef load(): return {}\ndef f(x): return load()",
+    # `Tensor` stands for a name that only a type checker imports.
+    "annotated function": "def f(x: Tensor) -> Tensor: return {}",
+    "annotated class": "class A:\n    k: Tensor = {}\n    def g(self, x: Tensor): return self.k\nf = A().g",
+    "annotated field": "@dataclasses.dataclass\nclass A:\n    k: list[Tensor] | Tensor = {}\ndef f(x): return A().k",
+    "type parameter": "class A[T]:\n    k: T = {}\ndef f(x): return A.k",
+    "type alias": "type Number = int\n@dataclasses.dataclass\nclass A:\n    k: Number = {}\ndef f(x): return A().k",
 }
 
 
@@ -71,6 +78,14 @@ def test_the_defaults_of_a_pydantic_model_count():
     cell = "class Settings(pydantic.BaseModel):\n    k: int = {}\ndef f(x): return Settings().k"
     function = run_cell(cell, 2)  # its schema has the class's address, so only this very class gives the same digest
     assert function_digest(function) == function_digest(function) != digest(cell, 3)
+
+
+def test_reading_annotations_or_moving_a_class_keeps_the_digest():
+    cell = "class A:\n    k: int = {}\nf = A()"
+    value = run_cell(cell, 2)
+    before = function_digest(value)
+    assert typing.get_type_hints(type(value)) == {"k": int}
+    assert function_digest(value) == before == digest(f"\n\n{cell}", 2)
 
 
 def test_an_edit_of_the_users_module_changes_the_digest():
