@@ -33,6 +33,14 @@ def test_the_plug_in_examples_import_only_the_public_api():
     assert "features.plugin" in modules <= set(PUBLIC_MODULES)
 
 
+def test_every_class_on_the_page_of_plug_ins_is_public_or_an_example():
+    page = (PROJECT / "docs/development/plugins.md").read_text()
+    shown = set(re.findall(r"(?:`|: )([A-Z][a-z]\w+)[`(]", page))
+    examples = "".join(path.read_text() for path in PROJECT.glob("examples/extending/*.py"))
+    known = {*importlib.import_module("features.plugin").__all__, *re.findall(r"(?m)^class (\w+)", examples)}
+    assert {"NetworkRecipe", "View"} <= shown <= known
+
+
 @pytest.mark.parametrize("name", READING_API)
 def test_every_argument_of_the_reading_api_is_documented(name):
     value = getattr(features, name)

@@ -10,8 +10,10 @@ import numpy as np
 import pytest
 import yaml
 
+import features
 from features import registry
 from features.errors import DatasetError
+from features.extract.maps.stored import read_maps
 from features.registry import find
 from tests.support.lab import Lab, computed, write_video
 from tests.support.pages import page_text
@@ -60,6 +62,24 @@ def test_plugin_dataset_backend_feature_and_model_run_end_to_end(project: Path, 
     assert {"flow", "speed", "train", "score", "evaluate"} <= set(computed(plan))
     (auc,) = re.findall(r"usual has a micro AUC of ([\d.]+) %", page_text(listed))
     assert float(auc) > 90
+
+
+@pytest.mark.integration
+@pytest.mark.usefixtures("examples")
+def test_the_example_networks_compute_what_their_weights_do(listed: Lab) -> None:
+    import torch
+    from torchvision.models import resnet18
+
+    # With all other weights at 0, the last normalisation's bias is the output of each stage.
+    parameters = {name: torch.zeros_like(value) for name, value in resnet18().state_dict().items()}
+    parameters["layer3.1.bn2.bias"] += 3
+    parameters["layer4.1.bn2.bias"] += 4
+    torch.save(parameters, "constant.pth")
+    entry = {"backend": "resnet18", "weights": "./constant.pth"}
+    results = features.compute(listed.videos / "run.mp4", maps=entry, clips=entry | {"length": 2, "stride": 8})
+
+    np.testing.assert_allclose(read_maps(results["maps"], 0, 14), np.full((14, 256, 5, 6), 3), rtol=1e-6)
+    np.testing.assert_allclose(results["clips"]["features"][:], np.full((2, 1, 512), 4))
 
 
 @pytest.mark.usefixtures("examples")
