@@ -24,7 +24,13 @@ from features.user_code.plugin_source import (
     plugin_recipes,
     read_source_digests,
 )
-from features.user_code.running.opened_files import OPENED_FILES, OPENED_STORE, STORE_REFUSAL, changed_files
+from features.user_code.running.opened_files import (
+    OPENED_FILES,
+    OPENED_STORE,
+    STORE_REFUSAL,
+    changed_files,
+    merge_opened,
+)
 from features.utils.text.layout import and_more
 
 # Reading an artifact's metadata takes 3 ms, so only this many of each feature are checked.
@@ -93,7 +99,8 @@ def _changed_inputs(
     orders = [each.get(MAPPING_ORDER, {}) for each in statistics]
     yield from _changed_orders(name, orders, recipe.options, _advice_on_orders(learned))
 
-    changed = {file for each in statistics for file in changed_files(each.get(OPENED_FILES), recipe.folder)}
+    opened = merge_opened(statistics).get(OPENED_FILES)  # each artifact may list the same thousands of files
+    changed = changed_files(opened, recipe.folder)
     own = [file for file in changed if not is_in_cache(file)]
     if files := sorted(own or changed):
         listed = ", ".join(files[:3]) + and_more(files, 3)
