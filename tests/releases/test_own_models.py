@@ -20,6 +20,7 @@ def read_scores(model, video):
 
 
 @pytest.mark.integration
+@pytest.mark.filterwarnings("ignore:Trying to unpickle estimator")  # the samples have an older scikit-learn
 @pytest.mark.parametrize("sample", release_samples("own"))
 def test_stored_models_score_a_new_video_without_training(sample, tmp_path, monkeypatch):
     monkeypatch.chdir(install_sample(sample, tmp_path))
