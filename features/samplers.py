@@ -186,7 +186,7 @@ class Streamed(Shuffled):
 
     def __init__(
         self,
-        windows: Windows,
+        windows: "Windows",
         batch_size: int,
         workers: int = 0,
         seed: int = 0,

@@ -60,7 +60,7 @@ def run(args: argparse.Namespace) -> int:
     return 0 if all(diff.equal for diff in diffs.values()) else 1
 
 
-def _side(args: argparse.Namespace, name: str) -> DiffSide:
+def _side(args: argparse.Namespace, name: str) -> "DiffSide":
     """Resolve the argument A or B. An existing path takes precedence over an artifact name."""
     from features.forensics.diff import CLIPS, side_from_artifact, side_from_files, side_from_videos
 
@@ -80,7 +80,7 @@ def _side(args: argparse.Namespace, name: str) -> DiffSide:
     return side_from_videos(name, library, videos)
 
 
-def _format_diffs(diffs: Mapping[str, DiffResult]) -> str:
+def _format_diffs(diffs: "Mapping[str, DiffResult]") -> str:
     from features.forensics.diff import ONLY_IN
 
     if len(diffs) == 1:
@@ -105,7 +105,7 @@ def _format_diffs(diffs: Mapping[str, DiffResult]) -> str:
     return "\n".join(lines)
 
 
-def _format_differences_by_topic(diffs: Mapping[str, DiffResult]) -> Iterator[str]:
+def _format_differences_by_topic(diffs: "Mapping[str, DiffResult]") -> Iterator[str]:
     """Yield one line per aspect in which videos differ: their number, and the finding for the first."""
     by_topic: dict[str, dict[str, str]] = {}
     for video, diff in diffs.items():
@@ -132,12 +132,12 @@ def _same_videos(metrics: Sequence[Mapping[str, Any]]) -> Iterator[str]:
         )
 
 
-def _format_metric(diff: DiffResult, name: str) -> str:
+def _format_metric(diff: "DiffResult", name: str) -> str:
     value = diff.figures.get(name)
     return "-" if value is None else f"{value:.4f}"
 
 
-def _time(diff: DiffResult) -> str:
+def _time(diff: "DiffResult") -> str:
     """Describe how the clips are aligned in time, if known."""
     if diff.equal:
         return "equal"

@@ -131,7 +131,7 @@ def _parameters(args: argparse.Namespace) -> dict[str, Any]:
     return parameters
 
 
-def _format_import_summary(imported: Sequence[ImportResult], remarks: Sequence[str]) -> str:
+def _format_import_summary(imported: "Sequence[ImportResult]", remarks: Sequence[str]) -> str:
     head = ("kind", "videos", "imported", "existing", "failed")
     rows = [
         (each.kind, each.videos, each.imported, max(0, each.there - each.imported), len(each.failed))

@@ -185,7 +185,7 @@ def _run_on_files(args: argparse.Namespace, path: Path) -> int:
     return 0
 
 
-def _command(args: argparse.Namespace, segments: bool, matched: MatchResult | None) -> str:
+def _command(args: argparse.Namespace, segments: bool, matched: "MatchResult | None") -> str:
     """Return the command for all videos: a run with the matching recipe, or else an import of the files."""
     if matched and matched.ranking and matched.ranking[0].found and not segments:
         attempt = matched.ranking[0].attempt
@@ -202,7 +202,7 @@ def _inline(entry: Mapping[str, Any]) -> str:
 
 
 def _format_result_lines(
-    result: Mapping[str, Any], findings: Sequence[str], matched: MatchResult | None
+    result: Mapping[str, Any], findings: Sequence[str], matched: "MatchResult | None"
 ) -> Iterator[str]:
     if matched is not None:
         from features.forensics.match_recipes import SHAPE_DIFFERS
@@ -224,7 +224,7 @@ def _format_result_lines(
     yield from ("", f"for all videos: {result['command']}")
 
 
-def _format_ranking(title: str, ranking: Sequence[RankedCandidate]) -> Iterator[str]:
+def _format_ranking(title: str, ranking: "Sequence[RankedCandidate]") -> Iterator[str]:
     if ranking:
         head = ("recipe", "distance", "cosine", "centred", "norm ratio")
         rows = [
@@ -239,7 +239,7 @@ def _format_section(title: str, lines: Sequence[str]) -> Iterator[str]:
         yield from ("", title, *(f"  {printable(line)}" for line in lines))
 
 
-def _ranking_json(ranking: Sequence[RankedCandidate]) -> list[dict[str, Any]]:
+def _ranking_json(ranking: "Sequence[RankedCandidate]") -> list[dict[str, Any]]:
     return [
         {"recipe": each.name, "apart": each.apart, "cosine": each.cosine, "centred": each.centred, "norms": each.ratio}
         for each in ranking

@@ -152,7 +152,7 @@ def _report_lines(files: Mapping[str, Path]) -> list[str]:
     return [printable(f"Report of {name}: {report_path(loaded[name])}") for name in last_in_folder.values()]
 
 
-def _text(results: CrossDatasetMatrix) -> str:
+def _text(results: "CrossDatasetMatrix") -> str:
     """Format the matrix as a table, in percent."""
     rows: list[tuple[Any, ...]] = [
         (row.model, row.learned, *("-" if value is None else format_percent(value) for value in row.values))

@@ -92,7 +92,7 @@ def _undo(args: argparse.Namespace, library: Library) -> None:
     print(printable(f"{describe_mark(library, model, latest)}  no longer marked as normal"))
 
 
-def _matching_marks(args: argparse.Namespace, library: Library) -> list[tuple[FeedbackModel, Mark]]:
+def _matching_marks(args: argparse.Namespace, library: Library) -> "list[tuple[FeedbackModel, Mark]]":
     """Return the marks of the given alarm file or time, or else all marks, each with its model."""
     from features.pipeline.commands.feedback import feedback_models
 
@@ -105,7 +105,7 @@ def _matching_marks(args: argparse.Namespace, library: Library) -> list[tuple[Fe
     return marks
 
 
-def _require_one_model(marks: Sequence[tuple[FeedbackModel, Mark]], event: Sequence[str]) -> None:
+def _require_one_model(marks: "Sequence[tuple[FeedbackModel, Mark]]", event: Sequence[str]) -> None:
     """Raise ConfigError unless exactly one model has marks that match the `event`, as the user typed it."""
     names = sorted({model.name for model, _ in marks})
     if not names:
@@ -129,7 +129,7 @@ def _list_marks(args: argparse.Namespace, library: Library) -> None:
     print(output.format_table(("model", "event", "accepted as normal"), rows) if rows else none)
 
 
-def _save_marks(args: argparse.Namespace, learned: FeedbackModel, marks: Sequence[Mark]) -> None:
+def _save_marks(args: argparse.Namespace, learned: "FeedbackModel", marks: "Sequence[Mark]") -> None:
     from features.config.files.writer import is_generated_config
     from features.pipeline.commands.feedback import apply_marks
 

@@ -81,7 +81,7 @@ def _config_file(args: argparse.Namespace, manifest: Manifest) -> Path | None:
     return file if os.path.isfile(file) else None  # noqa: PTH113  (a name with overrides may be too long for a path)
 
 
-def _inspect_config(args: argparse.Namespace, file: Path) -> Run:
+def _inspect_config(args: argparse.Namespace, file: Path) -> "Run":
     from features.config.files.origin import origin_of
     from features.pipeline.planning.inspection import inspect_run
 

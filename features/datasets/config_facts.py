@@ -57,7 +57,7 @@ class ConfigFacts:
     default_root: Path | None = None
     stores: Sequence[Path] = ()
     computes_clips: bool = False
-    crop_axis: CropAxis = "auto"
+    crop_axis: "CropAxis" = "auto"
     clip_import: ClipImport = ClipImport()
 
     def frozen(self) -> dict[str, Any]:

@@ -20,4 +20,4 @@ class Smoothing:
     """
 
     name: str
-    apply: Callable[[np.ndarray, Features], np.ndarray]
+    apply: "Callable[[np.ndarray, Features], np.ndarray]"

@@ -63,14 +63,14 @@ class _ArrayBuffer:
             if self._pending_rows == self.rows_per_write:
                 self.flush(out)
 
-    def append_encoded(self, row: Array, chunks: Sequence[bytes], out: ZarrWriter) -> None:
+    def append_encoded(self, row: Array, chunks: Sequence[bytes], out: "ZarrWriter") -> None:
         """Write one stored row, (1, *row_shape), that is already compressed into `chunks`."""
         self.flush(out)
         self.leaves.update(to_stored(self.spec, row, self.statistics))
         out.write_encoded(self.spec.name, self._written, chunks)
         self._written += 1
 
-    def append_hashed(self, block: HashedBlock, rows: Iterable[Sequence[bytes]], out: ZarrWriter) -> None:
+    def append_hashed(self, block: HashedBlock, rows: Iterable[Sequence[bytes]], out: "ZarrWriter") -> None:
         """Write a whole block without decoding it. Each of its `rows` is already compressed into chunks."""
         self.flush(out)
         for chunks in rows:
@@ -149,7 +149,7 @@ class ArtifactWriter:
         self._arrays[name].append(np.asarray(rows), self._out)
         self.spent += time.perf_counter() - start
 
-    def copy(self, source: Artifact, name: str) -> None:
+    def copy(self, source: "Artifact", name: str) -> None:
         """Append all rows of another artifact's array, in bounded memory.
 
         Between Zarr files, rows that fill whole chunks are not compressed again.
@@ -163,7 +163,7 @@ class ArtifactWriter:
         """
         self._copy(source, name, ())
 
-    def _copy(self, source: Artifact, name: str, hashed: Sequence[HashedBlock]) -> None:
+    def _copy(self, source: "Artifact", name: str, hashed: Sequence[HashedBlock]) -> None:
         """Like `copy`, given the blocks of the source's rows that need not be hashed again."""
         rows = source.raw(name)
         array = self._arrays[name]
@@ -177,7 +177,7 @@ class ArtifactWriter:
         for start in range(0, len(rows), array.rows_per_write):
             array.append(rows[start : start + array.rows_per_write], self._out)
 
-    def _copy_encoded(self, source: Artifact, name: str, hashed: Sequence[HashedBlock]) -> None:
+    def _copy_encoded(self, source: "Artifact", name: str, hashed: Sequence[HashedBlock]) -> None:
         """Copy an array's compressed chunks, and take over those `hashed` blocks that are blocks of this array too."""
         array = self._arrays[name]
         reader = cast("ZarrReader", source.reader)
@@ -192,7 +192,7 @@ class ArtifactWriter:
             done = block.stop
         self._copy_and_hash(source, name, range(done, len(source.raw(name))))
 
-    def _copy_and_hash(self, source: Artifact, name: str, numbers: range) -> None:
+    def _copy_and_hash(self, source: "Artifact", name: str, numbers: range) -> None:
         """Copy the compressed chunks of some rows. They are decoded only for the checksums and statistics."""
         rows = source.raw(name)
         reader = cast("ZarrReader", source.reader)

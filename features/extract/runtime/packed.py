@@ -20,7 +20,7 @@ class PackedBatch:
     """
 
     pixels: np.ndarray
-    expand: Callable[[Tensor], Tensor]
+    expand: "Callable[[Tensor], Tensor]"
     shape: tuple[int, ...]
 
 
@@ -29,7 +29,7 @@ def accepts_packed(network: object) -> bool:
     return getattr(network, "accepts_packed", False) is True
 
 
-def normalise(pixels: Tensor, mean: np.ndarray, std: np.ndarray) -> Tensor:
+def normalise(pixels: "Tensor", mean: np.ndarray, std: np.ndarray) -> "Tensor":
     """Return (pixels - mean) / std as a new float32 tensor, with the same bits as NumPy.
 
     `mean` and `std` are float32 arrays that broadcast to `pixels`. They are copied to the device, because CUDA divides

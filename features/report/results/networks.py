@@ -45,7 +45,7 @@ class Component(NamedTuple):
 Networks = dict[str, list[Component]]  # by `model` or a feature's kind
 
 
-def find_networks(store: Store | RemoteStore, run: StoredRun) -> Networks:
+def find_networks(store: "Store | RemoteStore", run: StoredRun) -> Networks:
     """Return the components of a run's model, and of the features that its scores depend on."""
     frozen = run.root.frozen
     networks: Networks = {}

@@ -28,7 +28,7 @@ class LazyArray:
         name: Name of the array within its artifact.
     """
 
-    def __init__(self, artifact: Artifact, name: str, raw: bool) -> None:
+    def __init__(self, artifact: "Artifact", name: str, raw: bool) -> None:
         self._artifact, self.name, self._raw = artifact, name, raw
 
     def __reduce__(self) -> Any:

@@ -133,7 +133,7 @@ class Table:
 class TableWriter:
     """A frame-by-frame writer of a ragged table. An artifact can hold only one table."""
 
-    def __init__(self, out: ArtifactWriter, name: str, columns: Sequence[str], dtype: str = "float32") -> None:
+    def __init__(self, out: "ArtifactWriter", name: str, columns: Sequence[str], dtype: str = "float32") -> None:
         self._out, self._name, self._dtype = out, name, dtype
         self._rows = 0
         self._width = len(columns)

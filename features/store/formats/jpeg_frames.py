@@ -38,7 +38,7 @@ class JpegFrames(LazyArray):
         return values
 
 
-def decode_frames(artifact: Artifact, ends: Array) -> Array:
+def decode_frames(artifact: "Artifact", ends: Array) -> Array:
     """Decode the JPEG files between consecutive byte offsets to RGB frames, uint8 (len(ends) - 1, h, w, 3)."""
     files = _read_files(artifact, ends)
     first = decode_file(files[0])
@@ -65,5 +65,5 @@ def decode_file(data: Array, out: Array | None = None) -> Array:
     return np.asarray(cv2.cvtColor(frame, cv2.COLOR_BGR2RGB, dst=frame if out is None else out))
 
 
-def _read_files(artifact: Artifact, ends: Array) -> list[Array]:
+def _read_files(artifact: "Artifact", ends: Array) -> list[Array]:
     return np.split(artifact["data"][int(ends[0]) : int(ends[-1])], ends[1:-1] - ends[0])

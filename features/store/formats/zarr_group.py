@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from features.store.artifact import Artifact
 
 
-def as_group(artifact: Artifact) -> zarr.Group:
+def as_group(artifact: "Artifact") -> zarr.Group:
     """Return an artifact's arrays as a read-only group, with the metadata as its attributes."""
     return zarr.open_group(_ThreadedStore(DecodedFiles(artifact)), mode="r", zarr_format=3)
 
@@ -32,7 +32,7 @@ def as_group(artifact: Artifact) -> zarr.Group:
 class DecodedFiles(Mapping[str, "Buffer"]):
     """The virtual files of an uncompressed Zarr v3 hierarchy that holds an artifact's physical values."""
 
-    def __init__(self, artifact: Artifact) -> None:
+    def __init__(self, artifact: "Artifact") -> None:
         self.artifact = artifact
 
     def __iter__(self) -> Iterator[str]:
@@ -50,7 +50,7 @@ class DecodedFiles(Mapping[str, "Buffer"]):
 
     __hash__ = None  # type: ignore[assignment]
 
-    def __getitem__(self, key: str) -> Buffer:
+    def __getitem__(self, key: str) -> "Buffer":
         """Generate a file's content. Raises KeyError for an unknown file; read errors propagate."""
         name, _, file = key.partition("/")
         if key == ZARR_JSON:
@@ -85,21 +85,21 @@ class _ThreadedStore(MemoryStore):
         return str(self.files.artifact.address)
 
     async def get(
-        self, key: str, prototype: BufferPrototype | None = None, byte_range: ByteRequest | None = None
-    ) -> Buffer | None:
+        self, key: str, prototype: "BufferPrototype | None" = None, byte_range: ByteRequest | None = None
+    ) -> "Buffer | None":
         """Return a file's content or a byte range of it, or None if it does not exist."""
         self.files.artifact.reader  # noqa: B018  opens the file once for all threads
         content = await asyncio.to_thread(self.files.get, key)
         return content and await MemoryStore({key: content}).get(key, prototype, byte_range)
 
 
-def _group_document(artifact: Artifact) -> dict[str, Any]:
+def _group_document(artifact: "Artifact") -> dict[str, Any]:
     """Build the group's `zarr.json`, with consolidated array metadata so that xarray reads a single file."""
     consolidated = {"kind": "inline", "must_understand": False, "metadata": _array_documents(artifact)}
     return {"zarr_format": 3, "node_type": "group", "attributes": artifact.meta, "consolidated_metadata": consolidated}
 
 
-def _array_documents(artifact: Artifact) -> dict[str, dict[str, Any]]:
+def _array_documents(artifact: "Artifact") -> dict[str, dict[str, Any]]:
     """Build the `zarr.json` of each array.
 
     xarray requires axes of the same name to have the same length. Offsets have one more entry than there are frames,

@@ -120,7 +120,7 @@ def defaults_metadata(recipe: object) -> dict[str, Defaults]:
     return {METADATA_FIELD: defaults} if defaults else {}
 
 
-def _recipe_classes(value: object) -> Iterator[type[Recipe]]:
+def _recipe_classes(value: object) -> "Iterator[type[Recipe]]":
     """Yield the classes of a recipe and of those nested in it."""
     from features.recipe import Recipe
 
@@ -132,7 +132,7 @@ def _recipe_classes(value: object) -> Iterator[type[Recipe]]:
             yield from _recipe_classes(entry)
 
 
-def declared_defaults(model: type[BaseModel], parents: tuple[type, ...] = ()) -> dict[str, Any]:
+def declared_defaults(model: "type[BaseModel]", parents: tuple[type, ...] = ()) -> dict[str, Any]:
     """Return option -> default for the options that a recipe class omits, including those in its groups of options."""
     from features.recipe import recipe_json
 
@@ -151,7 +151,7 @@ def declared_defaults(model: type[BaseModel], parents: tuple[type, ...] = ()) ->
     return defaults
 
 
-def _option_groups(annotation: Any) -> Iterator[type[BaseModel]]:
+def _option_groups(annotation: Any) -> "Iterator[type[BaseModel]]":
     """Yield the pydantic models in a type annotation, except recipes, which name their own backend."""
     from pydantic import BaseModel
 

@@ -83,7 +83,7 @@ class Hdf5Store(Store):
             )
 
 
-def write_hdf5(reader: FormatReader, metadata: Mapping[str, Any], file: BinaryIO, address: Path | str) -> None:
+def write_hdf5(reader: "FormatReader", metadata: Mapping[str, Any], file: BinaryIO, address: Path | str) -> None:
     """Write the arrays of the artifact at `address` to a new HDF5 file, in bounded memory.
 
     Raises Damaged unless their values match the checksums in `metadata`.
@@ -106,7 +106,7 @@ def write_hdf5(reader: FormatReader, metadata: Mapping[str, Any], file: BinaryIO
 
 
 def _checked_blocks(
-    reader: FormatReader, spec: ArraySpec, entry: Mapping[str, Any], address: Path | str
+    reader: "FormatReader", spec: ArraySpec, entry: Mapping[str, Any], address: Path | str
 ) -> Iterator[tuple[int, Array]]:
     """Yield (first row, stored rows) of an array, and then compare them with its entry in the metadata's `leaves`."""
     with _reading(address):

@@ -94,7 +94,7 @@ def has_several_pages(path: Path) -> bool:
 
 
 @contextmanager
-def _open_image(path: Path) -> Iterator[Image.Image]:
+def _open_image(path: Path) -> "Iterator[Image.Image]":
     from PIL import Image  # imported lazily: most processes never read an image
 
     try:
@@ -111,11 +111,11 @@ def _open_image(path: Path) -> Iterator[Image.Image]:
         raise ValueError(error_text(error)) from error
 
 
-def _header(image: Image.Image) -> ImageHeader:
+def _header(image: "Image.Image") -> ImageHeader:
     return ImageHeader(image.height, image.width, _orientation(image), _is_deep(image))
 
 
-def _orientation(image: Image.Image) -> int:
+def _orientation(image: "Image.Image") -> int:
     """Return the EXIF orientation that still has to be applied. Pillow applies it itself for TIFF."""
     from PIL import Image
 
@@ -132,12 +132,12 @@ def _orientation(image: Image.Image) -> int:
         return 1
 
 
-def _is_deep_gray(image: Image.Image) -> bool:
+def _is_deep_gray(image: "Image.Image") -> bool:
     """Return whether an image is 16-bit greyscale."""
     return image.mode in GRAY16_MODES or (image.format, image.mode) == ("PPM", "I")
 
 
-def _is_deep(image: Image.Image) -> bool:
+def _is_deep(image: "Image.Image") -> bool:
     """Return whether an unloaded image has 16 bits per channel. For colour, only the decoder arguments tell."""
     if _is_deep_gray(image):
         return True
@@ -149,7 +149,7 @@ def _is_deep(image: Image.Image) -> bool:
     return image.format in ("PNG", "TIFF") and image.mode in ("RGB", "RGBA") and ";16" in str(raw_mode)
 
 
-def _deep_pixels(path: Path, image: Image.Image) -> np.ndarray:
+def _deep_pixels(path: Path, image: "Image.Image") -> np.ndarray:
     """Return uint16 (height, width) or (height, width, 3) RGB. OpenCV reads colour, which Pillow reduces to 8 bits."""
     image.load()
     if _is_deep_gray(image):
@@ -162,7 +162,7 @@ def _deep_pixels(path: Path, image: Image.Image) -> np.ndarray:
     return np.asarray(pixels[..., 2::-1])
 
 
-def _rgb(image: Image.Image) -> np.ndarray:
+def _rgb(image: "Image.Image") -> np.ndarray:
     """Decode an image to 8-bit RGB, (height, width, 3)."""
     image.load()
     if _is_deep_gray(image):

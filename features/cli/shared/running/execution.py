@@ -69,7 +69,7 @@ def _announce_other_name(file: Path) -> None:
         print(printable(f"{own} is your own file, so this run's config is written to {file.name}"), file=sys.stderr)
 
 
-def _run_locked(file: Path, planned: Run, cores: int, get_weights: bool, brief: bool) -> int:
+def _run_locked(file: Path, planned: "Run", cores: int, get_weights: bool, brief: bool) -> int:
     """Run the config in `file`, whose work folder is locked, and print its results."""
     from features.cli.plan import brief_plan
     from features.pipeline.commands.direct.conditions import DIRECT_MARKER, can_run_directly
@@ -117,7 +117,7 @@ def _run_locked(file: Path, planned: Run, cores: int, get_weights: bool, brief: 
     return int(bool(failed_videos(folder) or failed_models(folder)))
 
 
-def _follow(updates: Iterator[Sequence[RuleProgress]], folder: Path, brief: bool) -> str:
+def _follow(updates: "Iterator[Sequence[RuleProgress]]", folder: Path, brief: bool) -> str:
     """Show the progress of a run, and print its table as soon as there is one. Returns the printed text."""
     from features.pipeline.jobs.job import PROGRESS_FOLDER
     from features.pipeline.state.report_outputs import EARLY_RESULTS, EARLY_TABLE
@@ -125,7 +125,7 @@ def _follow(updates: Iterator[Sequence[RuleProgress]], folder: Path, brief: bool
     results = folder / PROGRESS_FOLDER / (EARLY_TABLE if brief else EARLY_RESULTS)
     printed = ""
 
-    def until_results() -> Iterator[Sequence[RuleProgress]]:
+    def until_results() -> "Iterator[Sequence[RuleProgress]]":
         nonlocal printed
         for rules in updates:
             yield rules
@@ -141,7 +141,7 @@ def _follow(updates: Iterator[Sequence[RuleProgress]], folder: Path, brief: bool
     return printed
 
 
-def _warn_of_overwritten_gpu_build(run: Run) -> None:
+def _warn_of_overwritten_gpu_build(run: "Run") -> None:
     """Print the workflow's notice here, because Snakemake's output only goes to the log."""
     from features.pipeline.checks.packages import overwritten_gpu_build_note
 
@@ -150,7 +150,7 @@ def _warn_of_overwritten_gpu_build(run: Run) -> None:
         print(note, file=sys.stderr, flush=True)
 
 
-def _calibrate(run: Run, cores: int, brief: bool, was_direct: bool) -> bool:
+def _calibrate(run: "Run", cores: int, brief: bool, was_direct: bool) -> bool:
     """Measure the speeds of a long run, and print the corrected estimate. Returns whether it now bypasses Snakemake."""
     from features.cli.plan import brief_plan
     from features.pipeline.commands.calibration import measure_speeds_if_worthwhile  # imports PyAV
@@ -165,7 +165,7 @@ def _calibrate(run: Run, cores: int, brief: bool, was_direct: bool) -> bool:
     return is_direct
 
 
-def _print_results(run: Run, brief: bool, idle: bool, printed: str = "") -> None:
+def _print_results(run: "Run", brief: bool, idle: bool, printed: str = "") -> None:
     """Print the screen or the whole summary, without a start that has been `printed`. An `idle` run wrote neither."""
     from features.pipeline.notices.work_rows import record_reuse
     from features.pipeline.state.report_outputs import read_screen
@@ -189,7 +189,7 @@ def _print_results(run: Run, brief: bool, idle: bool, printed: str = "") -> None
     print(*(page_paths or [summary_path]), *filter(None, [ending]), sep="\n")
 
 
-def _page_paths(run: Run) -> list[str]:
+def _page_paths(run: "Run") -> list[str]:
     """Return the lines that name the events and the page, which `report: table` leaves out."""
     events = [f"Events: {run.config.work / 'events.csv'}"] if run.stages.models else []
     return [] if run.config.report == "table" else [*events, f"Report: {run.config.work / 'report.html'}"]
@@ -204,7 +204,7 @@ def _must_replan(folder: Path) -> bool:
     return found
 
 
-def _check_name_unused(file: Path, values: Mapping[str, Any], is_trial: bool, planned: Run) -> None:
+def _check_name_unused(file: Path, values: Mapping[str, Any], is_trial: bool, planned: "Run") -> None:
     """Raise ConfigError if the dataset name belongs to other training videos, whose model would be replaced."""
     from features.config.files.origin import generated_file, read_origin
     from features.config.schema import expand_paths

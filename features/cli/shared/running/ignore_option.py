@@ -56,7 +56,7 @@ def _first_frame_size(values: Mapping[str, Any]) -> tuple[int, int]:
     raise ConfigError("--ignore needs a readable video for its size; check the videos, or give the polygon in percent")
 
 
-def _frame_size(video: Video) -> tuple[int, int] | None:
+def _frame_size(video: "Video") -> tuple[int, int] | None:
     """Return a video's height and width, or None if it is unreadable. Of a file, only the first frame is decoded."""
     from features.video.live.stream import live_frames
     from features.video.reading import make_index

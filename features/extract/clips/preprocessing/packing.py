@@ -79,13 +79,13 @@ def _relative(crop: Crop, region: Crop, width: int) -> Crop:
 class _DeviceRegion:
     """A normalised region on the device, float32 (channels, length, height, width)."""
 
-    values: Tensor
+    values: "Tensor"
 
     @cached_property
-    def flipped(self) -> Tensor:
+    def flipped(self) -> "Tensor":
         return self.values.flip(-1)
 
-    def cut(self, crop: Crop) -> Tensor:
+    def cut(self, crop: Crop) -> "Tensor":
         """Return a crop of this region, mirrored if the crop requires it."""
         return (self.flipped if crop.mirrored else self.values)[..., crop.top : crop.bottom, crop.left : crop.right]
 
@@ -123,7 +123,9 @@ class ClipPacker:
             pixels, partial(self._expand_to_crops, new, cutouts), (len(rows), *leading, crop.height, crop.width)
         )
 
-    def _expand_to_crops(self, new: list[ClipRegion], cutouts: list[tuple[ClipRegion, Crop]], pixels: Tensor) -> Tensor:
+    def _expand_to_crops(
+        self, new: list[ClipRegion], cutouts: list[tuple[ClipRegion, Crop]], pixels: "Tensor"
+    ) -> "Tensor":
         """Normalise the uploaded regions and cut the batch's crops from them on the device."""
         import torch
 

@@ -155,7 +155,7 @@ class PersonBank:
             yield self._select_rows(bank_parts != number), np.flatnonzero(query_parts == number)
 
     @cached_property
-    def _location_tree(self) -> KDTree:
+    def _location_tree(self) -> "KDTree":
         """A k-d tree of the persons' foot positions."""
         from scipy.spatial import KDTree  # slow to import, and only needed with poses
 

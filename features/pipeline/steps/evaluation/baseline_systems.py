@@ -154,7 +154,7 @@ class BaselineSystems:
         return digest("footage", self._footage)
 
     @cached_property
-    def _by_place(self) -> PlaceBaseline:
+    def _by_place(self) -> "PlaceBaseline":
         from features.evaluate.baselines.by_location import (
             MotionVideo,
             PlaceBaseline,

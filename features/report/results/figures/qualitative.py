@@ -70,7 +70,7 @@ def read_strip(footage: Footage, scores: np.ndarray, labels: np.ndarray | None, 
     return Strip(scores, labels, footage.source_numbers, images)
 
 
-def draw_strips(figure: Figure, strips: dict[str, Strip], limits: tuple[float, float], scorer: str) -> None:
+def draw_strips(figure: "Figure", strips: dict[str, Strip], limits: tuple[float, float], scorer: str) -> None:
     """Draw strips (title -> strip) from the top down, on a figure as high as all of them, with one legend below."""
     top = total = sum(strip.height for strip in strips.values())
     legend: dict[str, Any] = {}
