@@ -3,6 +3,7 @@
 import hashlib
 import shlex
 from collections.abc import Mapping
+from itertools import permutations
 from pathlib import Path
 from typing import Any, ClassVar, Self
 
@@ -30,7 +31,8 @@ class RepositoryRecipe(JobRecipe):
 
     trainer    its name in the table of layouts, such as `RTFM`
     args       further words for the command that trains, such as `--max-epoch 100`
-    edits      file -> old text -> new text, replaced after our own edits
+    edits      file -> old text -> new text, replaced in this order after our own edits
+    chained    set automatically: the old texts of the edits that depend on their order
     code       set automatically: the authors' commit
     clip       set automatically: CLIP ViT-B/16, if the trainer needs it
     """
@@ -41,6 +43,7 @@ class RepositoryRecipe(JobRecipe):
     trainer: str
     args: str = ""
     edits: dict[str, dict[str, str]] = Field(default_factory=dict)
+    chained: tuple[str, ...] = Field((), exclude_if=lambda texts: not texts)
     code: Weights
     clip: Weights | None = None
 
@@ -49,7 +52,7 @@ class RepositoryRecipe(JobRecipe):
         """Build the recipe from an entry such as `{name: repository, trainer: RTFM}`. The clone need not exist."""
         what = f"model {choice.get('label') or cls.backend}"
         options = job_options(what, choice)
-        if name := next((name for name in ("code", "clip") if name in options), ""):
+        if name := next((name for name in ("chained", "code", "clip") if name in options), ""):
             raise ConfigError(f"{what}: {name!r} is set automatically; to run your own code, use the model 'script'")
         try:
             shlex.split(str(options.get("args", "")))
@@ -61,7 +64,9 @@ class RepositoryRecipe(JobRecipe):
         options["code"] = find_clone(repository.source, commit, context.weights)
         if repository.clip_loader:
             options["clip"] = find_weights(_CLIP_FILE, [*context.weights, Path(_CLIP_CACHE).expanduser()])
-        return validate_options(cls, what, options | {"revision": repository.revision})
+        recipe = validate_options(cls, what, options | {"revision": repository.revision})
+        chained = [old for _, texts in sorted(recipe.edits.items()) for old in _list_chained(texts)]
+        return recipe.model_copy(update={"chained": tuple(chained)})
 
     @property
     def _trainer(self) -> Trainer:
@@ -94,6 +99,12 @@ class RepositoryRecipe(JobRecipe):
         if problem and repository.setup:
             problem = f"needs another Python; run `{repository.setup}`, and set its 'python' to that interpreter"
         return problem and f"{self.trainer} {problem}"
+
+
+def _list_chained(texts: Mapping[str, str]) -> list[str]:
+    """Return a file's old texts in order if one edit can change what another finds. A key ignores a mapping's order."""
+    is_chained = any(old in other or old in texts[other] for old, other in permutations(texts, 2))
+    return [*texts] if is_chained else []
 
 
 def _find_trainer(what: str, name: str) -> Trainer:
