@@ -47,7 +47,7 @@ class _ArrayBuffer:
         self._pending_rows = 0
         self._written = 0
 
-    def append(self, rows: Array, out: FormatWriter) -> None:
+    def append(self, rows: Array, out: "FormatWriter") -> None:
         """Buffer rows and write them whenever `rows_per_write` have gathered."""
         stored = to_stored(self.spec, rows, self.statistics)
         self.leaves.update(stored)
@@ -84,7 +84,7 @@ class _ArrayBuffer:
         statistics.high = max(extremes, default=None)
         statistics.non_finite += block.non_finite
 
-    def flush(self, out: FormatWriter) -> None:
+    def flush(self, out: "FormatWriter") -> None:
         """Write the buffered rows."""
         if self._pending_rows:
             rows = self._pending[0] if len(self._pending) == 1 else np.concatenate(self._pending)
@@ -106,7 +106,7 @@ class ArtifactWriter:
         spent: Seconds spent in `append` and `close`.
     """
 
-    def __init__(self, out: FormatWriter, key: str, kind: str, header: Mapping[str, Any]) -> None:
+    def __init__(self, out: "FormatWriter", key: str, kind: str, header: Mapping[str, Any]) -> None:
         self.key = key
         self.kind = kind
         self.spent = 0.0
