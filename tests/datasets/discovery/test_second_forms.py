@@ -82,6 +82,18 @@ def test_the_form_that_labels_count_in_is_kept(tmp_path, name, expected, kind, s
     assert read(tmp_path)[0] == {name: expected}
 
 
+@pytest.mark.parametrize("table", ["test.csv", "test/events.csv"])
+@pytest.mark.parametrize("name, expected", [("fall", [0, 0, 0, 1, 1]), ("fall.mp4", SECOND_HALF)])
+def test_the_table_of_a_split_decides_the_form_too(tmp_path, name, expected, table):
+    write(tmp_path, "train/fall.mp4", camera=1)
+    write(tmp_path, "test/fall.mp4")
+    write(tmp_path, "test/fall/", step=4)
+    (tmp_path / "labels/test").mkdir(parents=True)
+    (tmp_path / "labels/train.csv").write_text(FRAMES)
+    (tmp_path / "labels" / table).write_text(f"{FRAMES}{name},{expected.index(1)},{len(expected) - 1}")
+    assert read(tmp_path)[0] == {"train/fall.mp4": None, f"test/{name}": expected}
+
+
 def test_recordings_that_only_begin_alike_both_stay(tmp_path):
     write(tmp_path, "videos/001.mp4")
     write(tmp_path, "images/001/", seed=2, step=2)
