@@ -26,6 +26,7 @@ from features.datasets.formats import detect, pose_format
 from features.datasets.precomputed.boxes import read_box_file
 from features.extract.adapters.huggingface import read_class_names
 from features.extract.boxes.imported import read_clip_boxes
+from features.extract.boxes.mmdet import _checkpoint_classes
 from features.extract.boxes.onnx_graph import was_misread
 from features.extract.clips.networks.resnet3d_weights import read_parameters
 from features.extract.feature import Machine
@@ -48,6 +49,7 @@ from tests.datasets.clip_formats.samples import clips, table
 from tests.datasets.formats.box_files import frame_boxes, save_boxes
 from tests.datasets.formats.crowds import crowd
 from tests.extract.flow import test_flow_imported as flow
+from tests.extract.onnx_models import save_with_head
 from tests.extract.poses.nets import heatmap_net
 from tests.models.stgnf.checkpoints import parameters, prior, write
 from tests.support.mp4_boxes import SINCE_1904, mp4
@@ -366,6 +368,14 @@ def _checkpoint(path: Path) -> None:
     write(path, {**parameters(4), **prior(3.0, 4)})
 
 
+def _named_checkpoint(path: Path) -> None:
+    torch.save({"meta": {"dataset_meta": {"classes": ("head", "person")}}, "state_dict": {"a": torch.ones(3)}}, path)
+
+
+def _plan_detector(path: Path) -> None:
+    find("boxes", "onnx").configured({"weights": path.name}, Context("plaza", (path.parent,), RECIPES))
+
+
 HUB: dict[str, dict[str, Any]] = {
     "config.json": {
         "architectures": ["VJEPA2ForVideoClassification"],
@@ -426,6 +436,8 @@ OTHERS: dict[str, Reader] = {
     "weights/onnx header": _network(
         "n.onnx", heatmap_net, lambda path: was_misread(read_custom_header(_weights(path)))
     ),
+    "weights/onnx detector": _file("n.onnx", partial(save_with_head, classes=2), _plan_detector),
+    "weights/mmdet classes": _file("n.pth", _named_checkpoint, lambda path: _checkpoint_classes(_weights(path))),
     "weights/stgnf.tar": _network("n.tar", _checkpoint, read_checkpoint),
     "weights/stgnf.npz": _network("n.npz", _checkpoint, read_checkpoint),
     "weights/lbrspr": _network("n.npy", lambda path: torch.save([[[{"a": torch.ones(2)}]]], path), read_state_dicts),

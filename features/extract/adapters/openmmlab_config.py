@@ -54,9 +54,7 @@ def declared_classes(path: Path) -> tuple[str, ...]:
     """Return the `metainfo` class names of a config or its nearest base config; () if there are none."""
     for file in inherited_files(path):
         tree = syntax_tree(file)
-        variables = {
-            name: node.value for node in tree.body if isinstance(node, ast.Assign) and (name := assigned_name(node))
-        }
+        variables = _variables(tree)
         candidates = [variables.get("metainfo"), *_values_of_key(tree, "metainfo")]
         for metainfo in filter(None, candidates):
             for classes in _values_of_key(_resolve_variable(metainfo, variables), "classes"):
@@ -64,6 +62,21 @@ def declared_classes(path: Path) -> tuple[str, ...]:
                 if isinstance(names, str | list | tuple):
                     return (names,) if isinstance(names, str) else tuple(map(str, names))
     return ()
+
+
+def declared_class_count(path: Path) -> int:
+    """Return `num_classes` of the box heads in a config or its nearest base config; 0 unless it is one number."""
+    for file in inherited_files(path):
+        tree = syntax_tree(file)
+        values = [value for head in _values_of_key(tree, "bbox_head") for value in _values_of_key(head, "num_classes")]
+        if values:
+            first, *others = (_literal_or_none(_resolve_variable(value, _variables(tree))) for value in values)
+            return first if isinstance(first, int) and all(other == first for other in others) else 0
+    return 0
+
+
+def _variables(tree: ast.Module) -> dict[str, ast.expr]:
+    return {name: node.value for node in tree.body if isinstance(node, ast.Assign) and (name := assigned_name(node))}
 
 
 def syntax_tree(path: Path) -> ast.Module:

@@ -5,7 +5,8 @@ from typing import Any
 
 import numpy as np
 
-from features.extract.boxes.backend import BoxBackendRecipe
+from features.errors import ConfigError
+from features.extract.boxes.backend import NAMES_EXAMPLE, BoxBackendRecipe
 from features.extract.pretrained.weights import is_placeholder
 from features.extract.user_function import UserFunctionRecipe
 from features.validation import require_known
@@ -26,8 +27,22 @@ def keep_labels(boxes: np.ndarray, labels: list[int] | None) -> np.ndarray:
 def require_classes(detector: BoxBackendRecipe, only: Collection[str]) -> None:
     """Raise ConfigError for a class that the detector lacks, unless its classes are in a file that is still missing."""
     weights = detector._weights_file
-    if weights is None or not is_placeholder(weights):
-        require_known("boxes: 'only': the detector", only, sorted({*detector.classes.values()}), "class")
+    if weights is not None and is_placeholder(weights):
+        return
+
+    names = sorted({*detector.classes.values()})
+    unknown = [name for name in only if name not in names]
+    if unknown and names and all(map(str.isdecimal, names)):
+        raise ConfigError(
+            f"boxes: 'only' lists {unknown[0]!r}, but the detector's {len(names)} classes have only numbers; name them "
+            f"all in order, as in {NAMES_EXAMPLE}"
+        )
+    require_known("boxes: 'only': the detector", only, names, "class")
+
+
+def person_labels(detector: BoxBackendRecipe) -> tuple[int, ...]:
+    """Return the labels of all classes that are named `person`."""
+    return tuple(label for label, name in detector.classes.items() if name.lower() == "person")
 
 
 def takes_only(backend: type[BoxBackendRecipe], parameters: Mapping[str, Any]) -> bool:

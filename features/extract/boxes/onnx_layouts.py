@@ -11,6 +11,8 @@ from features.extract.boxes.decode import NANODET_PLUS_BINS, NANODET_STRIDES, ST
 Layout = Literal["yolox", "yolox-decoded", "nanodet", "boxes", "yolov5", "ultralytics", "end-to-end"]
 # These layouts take RGB in 0..1, with the frame centred on the canvas.
 CENTRED_RGB: tuple[Layout, ...] = ("yolov5", "ultralytics", "end-to-end")
+# These networks suppress duplicates themselves, and output labels instead of class scores.
+WITH_LABELS: tuple[Layout, ...] = ("boxes", "end-to-end")
 # Strides of YOLO heads: standard, P6, P2 and YOLOv3-tiny.
 PYRAMIDS = (STRIDES, NANODET_STRIDES, (4, *STRIDES), (16, 32))
 ANCHORS = 3  # per cell, in YOLOv5 and YOLOv7
@@ -20,6 +22,21 @@ TRANSPOSED_COCO = 4 + 80  # columns of a transposed YOLOv8 output; also of a dec
 def cell_counts(height: int, width: int) -> set[int]:
     """Return the possible numbers of grid cells of a YOLO head for this input size."""
     return {sum(-(-height // stride) * -(-width // stride) for stride in strides) for strides in PYRAMIDS}
+
+
+def is_channels_first(rows: int, columns: int, height: int, width: int) -> bool:
+    """Return whether an Ultralytics output is (channels, cells) rather than (cells, channels)."""
+    counts = cell_counts(height, width)
+    return columns in counts or (rows not in counts and rows < columns)
+
+
+def count_class_scores(layout: str, rows: int, columns: int, height: int, width: int) -> int:
+    """Return the number of values beside a cell's box and objectness, in one image's output; 0 if it has labels."""
+    if layout in WITH_LABELS:
+        return 0
+    if layout == "ultralytics":
+        return (rows if is_channels_first(rows, columns, height, width) else columns) - 4
+    return columns - (NANODET_PLUS_BINS if layout == "nanodet" else 5)
 
 
 def compatible_layouts(shapes: Sequence[tuple[int, ...]], height: int, width: int) -> list[Layout]:

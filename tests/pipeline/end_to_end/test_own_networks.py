@@ -40,7 +40,7 @@ def test_a_detector_that_finds_nothing_gets_a_warning_even_with_motion_boxes(lab
     for page in ("summary.txt", "report.html"):
         text = (lab.folder / "work" / page).read_text(encoding="utf-8")
         assert "net.onnx found nothing for boxes in 1 video" in text
-        assert "input: plain" in text
+        assert "to those of its training" in text
 
 
 def test_a_broken_invariant_fails_the_video_and_stores_nothing(lab, monkeypatch):

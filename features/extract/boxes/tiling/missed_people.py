@@ -59,7 +59,7 @@ class PeopleProbe:
     """Counts the people that finer tiles find in a frame, and those of them that have no box."""
 
     detector: BoxBackend
-    person: int
+    people: tuple[int, ...]
     keep: DetectionFilter
     tile: int | None
 
@@ -69,7 +69,7 @@ class PeopleProbe:
         kept = boxes[boxes[:, 6] == DETECTOR, :6]
         tiling = Tiling(finer_tile(self.tile, height, width), max(PROBE_SCORE, self.keep.score))
         found = tiling.detect(self.detector, frame, 0, kept)
-        found = found[(found[:, 5] == self.person) & (found[:, 4] > tiling.score)]
+        found = found[np.isin(found[:, 5], self.people) & (found[:, 4] > tiling.score)]
         found = found[box_areas(found) >= MIN_DETECTION_AREA]
         missed = found[~(box_iou(found, kept) > MATCH_IOU).any(axis=1)]
         too_small = box_areas(missed) < area_in_pixels(self.keep.min_area, height, width)

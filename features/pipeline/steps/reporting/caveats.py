@@ -131,8 +131,8 @@ def _has_detections(run: Run, name: str, row: int) -> bool:
 def _no_detection_advice(network: BackendRecipe) -> str:
     if isinstance(network, OnnxDetectorRecipe) and network.input == "auto":
         return (
-            "If objects are visible, it may expect other pixel values: set the detector's input: plain (mmdeploy's "
-            "YOLOX), normalised or unit. Alternatively, lower its score threshold."
+            "If objects are visible, it may expect other pixel values: set the detector's input to those of its "
+            "training: unit, imagenet, normalised or plain. Alternatively, lower its score threshold."
         )
     if isinstance(network, UserFunctionRecipe):
         return "If objects are visible, check that it returns corners in pixels, or lower score and min_area."
