@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 from features.config.stages import Stages
 from features.errors import ConfigError, StoreError
 from features.extract.user_code import UserCodeRecipe, is_in_cache
+from features.pipeline.checks.copies import require_agreeing_copies
 from features.pipeline.checks.stored_imports import require_valid_imports, sample_stored_rows
 from features.pipeline.state.backend_names import own_backends
 from features.pipeline.state.run import Run
@@ -48,9 +49,10 @@ class Change(NamedTuple):
 def require_current_results(run: Run) -> None:
     """Raise ConfigError if stored results come from files, code or the order of a mapping that have changed since.
 
-    Raises DatasetError for a stored import that is wrong.
+    Raises DatasetError for a stored import that is wrong, and for copies of a video that need different scores.
     """
     require_valid_imports(run)
+    require_agreeing_copies(run)
     _refuse(_find_changes(run))
 
 
