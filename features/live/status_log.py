@@ -14,6 +14,7 @@ STATUS_WORDS = {
     "gap": "the source skipped some video, so alarms were OFF",
     "dropped": "video was dropped because the model was too far behind, so alarms were OFF; use more --cores, a GPU "
     "or a smaller stream",
+    "bursts": "the frames are stamped in bursts, so their speeds are unknown and alarms are OFF",
     "unscored": "too little video arrived in one stretch for the model, so alarms were OFF",
     "covered": "the camera is covered or shows no detail, so alarms are OFF",
     "frozen": "the image is frozen, so nothing new can raise an alarm",
@@ -38,7 +39,7 @@ class StatusLog:
         self._durations: dict[str, float] = {}  # seconds in each state, up to `_since`
 
     def update(self, state: str, seconds: float, cause: str = "") -> None:
-        """Note the state at a time of the source. `cause` is the error that keeps a source offline."""
+        """Note the state at a time of the source. `cause` is the error behind it, or a remedy."""
         if (state, cause) == (self._state, self._cause):
             return
         seconds = max(seconds, self._since)
