@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from features.utils.text.formatting import printable
 
 WIDTH = 100
-_BEFORE_LITERAL = re.compile(r"(?<=:) (?=features weights get |ffmpeg -r )| (?=\(log: .*\)$)")
+_BEFORE_LITERAL = re.compile(r"(?<=:) (?=features weights get |ffmpeg -[ri] )| (?=\(log: .*\)$)")
 
 
 @dataclass(frozen=True)
