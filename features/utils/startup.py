@@ -6,11 +6,12 @@ times while they are created, and again at exit, which is a third of the time of
 
 import atexit
 import gc
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import cache
 
-RARE_THRESHOLD = 50_000  # new objects between two collections; Python's default is 700
+RARE_THRESHOLD = 50_000  # new objects between two collections; Python's default is 2,000
 
 
 @contextmanager
@@ -28,7 +29,14 @@ def program_imports() -> Iterator[None]:
 @cache
 def skip_collection_at_exit() -> None:
     """Leave reference cycles to the operating system at exit. Exit handlers still run, and streams are flushed."""
-    atexit.register(gc.freeze)
+    atexit.register(_freeze_at_exit)
+
+
+def _freeze_at_exit() -> None:
+    if "triton" in sys.modules:  # a CUDA build of torch imports it, and it prints each object that is left as a leak
+        gc.unfreeze()
+    else:
+        gc.freeze()
 
 
 @contextmanager

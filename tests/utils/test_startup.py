@@ -3,6 +3,8 @@
 import subprocess
 import sys
 
+import pytest
+
 PROGRAM = """
 import atexit, gc, weakref
 from features.utils.startup import program_imports
@@ -21,3 +23,14 @@ print(gc.isenabled(), reference())
 def test_later_cycles_are_collected_and_exit_handlers_run() -> None:
     output = subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, text=True, check=True).stdout
     assert output.splitlines() == ["False", "True None", "handler"]
+
+
+@pytest.mark.integration
+def test_a_program_that_has_trained_exits_silently():
+    code = """
+from features.utils.startup import program_imports
+with program_imports():
+    import torch
+torch.optim.SGD([torch.zeros(1, requires_grad=True)], 0.1).step()
+"""
+    assert subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stderr == ""
