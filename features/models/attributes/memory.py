@@ -93,7 +93,7 @@ def convert_velocities(velocity: np.ndarray, boxes: np.ndarray, rate: float, rec
     if recipe.speed in ("heights", "scene"):  # the model converts `scene` further, once it knows the scene
         return np.asarray(binned * np.float32(rate) / heights[:, None])
     # As in the reference code, boxes that come from motion, not from the detector, count as people.
-    person = (boxes[:, 5] == recipe.person_label) | (boxes[:, 6] == MOTION)
+    person = np.isin(boxes[:, 5], np.asarray(recipe.person_label)) | (boxes[:, 6] == MOTION)
     return np.asarray(binned / np.where(person, heights, 1)[:, None])
 
 

@@ -80,8 +80,8 @@ def test_each_camera_has_its_own_line(store, tmp_path):
     assert "of 1 video, so speeds there are in box heights" in scores.remarks[-1]
 
 
-def resolve(detector, **options):
-    boxes = detector and SimpleNamespace(detector=detector)
+def resolve(detector, people=None, **options):
+    boxes = detector and SimpleNamespace(detector=detector, people=people)
     objects = ObjectsRecipe.model_construct(boxes=boxes, flow=True, tracks=True, poses=None, look=None)
     return AttributesRecipe.resolve({"name": "attributes", **options}, Context("folder", (), {"objects": objects}))
 
@@ -95,6 +95,13 @@ def test_persons_scales_the_people_of_any_source(origin, person):
     assert ("person_label" in chosen.content()["parameters"]) == (
         person != 0
     )  # results that were right keep their keys
+
+
+def test_persons_scales_every_class_that_is_named_person():
+    chosen = resolve(SimpleNamespace(origin=DETECTOR, person=0), people=(0, 2), speed="persons")
+    boxes = np.float32([[0, 0, 20, 50, 0.9, label, DETECTOR] for label in range(3)])
+    speeds = convert_velocities(np.float32([np.eye(8)[0]] * 3), boxes, 25, chosen).sum(axis=1)
+    assert speeds == pytest.approx([0.02, 1, 0.02])
 
 
 def test_defaults_keep_their_keys_and_scene_needs_boxes():
