@@ -63,7 +63,8 @@ def order_metadata(recipe: object) -> dict[str, dict[str, Orders]]:
 
 def recipe_orders(recipe: object) -> list[Orders]:
     """Return the orders of all plug-ins and users' code in a recipe. They tell recipes with one digest apart."""
-    own = [dict(each)["options"] for each in nested_recipes(recipe) if hasattr(each, "reference")]
+    # A plug-in may have an option `reference`, but not a class variable.
+    own = [dict(each)["options"] for each in nested_recipes(recipe) if hasattr(type(each), "reference")]
     return [*map(read_orders, [*own, *map(plugin_options, plugin_recipes(recipe))])]
 
 
