@@ -5,7 +5,7 @@ from functools import cache
 import numpy as np
 import pytest
 
-from features.errors import PackageMissing, SourceError, WeightsError
+from features.errors import ConfigError, PackageMissing, SourceError, WeightsError
 from features.extract.boxes.backend import blocks_with_neighbours
 from features.extract.boxes.imported import BoxImportRecipe
 from features.extract.boxes.motion import FlowMotionRecipe, GradientRecipe
@@ -193,6 +193,17 @@ def golden_frames(shared):
 
 def detector(folder, name, **parameters):
     return OnnxDetectorRecipe(weights=find_weights(name, [folder]), **parameters)
+
+
+@pytest.mark.shared
+def test_the_names_of_a_catalog_file_are_counted(shared):
+    def configured(*names):
+        context = Context("folder", (shared / "weights/onnx",), {})
+        return OnnxDetectorRecipe.configured({"weights": "rtmdet_nano.onnx", "names": names}, context)
+
+    assert configured("person").person == 0
+    with pytest.raises(ConfigError, match=r"lists 2 classes, but rtmdet_nano\.onnx has 1"):
+        configured("head", "person")
 
 
 @pytest.mark.shared
