@@ -19,6 +19,7 @@ from features.utils.text.formatting import format_timestamp
 from features.video.confirmation import make_provisional_index
 from features.video.image_folders.image_rate import stated_rate
 from features.video.index import VideoIndex, describe_defects
+from features.video.raw_streams.advice import describe_assumed_rate
 from features.video.reading import make_index, read_header, read_start
 from features.video.sampling import exact_seconds
 from features.video.scan import ScanCache
@@ -26,6 +27,7 @@ from features.video.scan import ScanCache
 ROUNDING = 0.0005  # seconds: times are written to a millisecond at best
 RATE_TOLERANCE = 0.01
 RATE_OF_FRAMES = "remove that rate if the frame numbers are this video's, or else divide them by it and give seconds"
+CORRECT_TIMES = "correct the times"
 MAX_STATED_FRAMES = 10**7  # a header that claims more is not believed
 
 
@@ -45,12 +47,14 @@ class Timeline:
     fps      mean frame rate
     timed    False for a folder of images without a stated rate, whose times are arbitrary
     defects  why the video ends early, or ""
+    advice   what to do about a time outside the video
     """
 
     seconds: np.ndarray
     fps: float
     timed: bool = True
     defects: str = ""
+    advice: str = CORRECT_TIMES
 
     @property
     def frames(self) -> int:
@@ -74,7 +78,7 @@ class Timeline:
         # A player may round the duration up.
         if not (0 <= start < duration - ROUNDING and end <= math.ceil(duration - ROUNDING)):
             problem = f"{where} is outside the video, which ends at {format_timestamp(duration)}"
-            raise self.outside_error(problem, "correct the times", start, end)
+            raise self.outside_error(problem, self.advice, start, end)
         bounds = start - ROUNDING, end + (ROUNDING if includes_end else -ROUNDING)
         first, stop = np.searchsorted(self.seconds, bounds).tolist()
         return (first, stop) if first < stop else (max(first - 1, 0), max(first, 1))
@@ -168,4 +172,6 @@ def _from_index(path: Path, index: VideoIndex) -> Timeline:
     if index.problem and (intact := _from_header(path)):  # the labels may have been made before it was truncated
         lost = np.arange(1, intact.frames - len(seconds) + 1)
         seconds = np.concatenate([seconds, seconds[-1] + lost / index.fps])
-    return Timeline(seconds + index.delay, index.fps, index.clock != "none", index.problem and describe_defects(index))
+    advice = describe_assumed_rate({path.name: path}) if index._is_rate_assumed else CORRECT_TIMES
+    defects = index.problem and describe_defects(index)
+    return Timeline(seconds + index.delay, index.fps, index.clock != "none", defects, advice)

@@ -85,10 +85,11 @@ def file_remedy(file: Path, fps: float) -> str:
     """Return how to space a file's frames evenly. The copy keeps the start time of its name or its header."""
     source, copy = map(ffmpeg_argument, (file, file.with_stem(f"{file.stem}-even")))
     command = f"ffmpeg -i {source} -map_metadata 0 -c copy -bsf:v setts=ts=N/{fps:.4g}/TB {copy}"
-    return f"replace it with a copy at its mean rate: {command}"
+    return f"make a copy at its mean rate, and give it this file's name: {command}"
 
 
 def stream_remedy(fps: float) -> str:
     """Return how to space a stream's frames evenly."""
     command = restamp_command(fps)
-    return f"keep the camera's own timestamps, or restamp it at its true rate, such as {fps:.4g}: {command}"
+    restamp = f"restamp it at its true rate, such as {fps:.4g}, and add your other options"
+    return f"keep the camera's own timestamps, or {restamp}: {command}"

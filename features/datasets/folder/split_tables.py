@@ -1,7 +1,7 @@
 """The tables of ranges that belong to one split each, such as `labels/train.csv` or `labels/train/events.csv`."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import PurePosixPath
 
@@ -35,8 +35,32 @@ def read_rows(table: RangeTable, table_name: str, names: VideoNames) -> list[Row
 
 def _name_in_split(name: str, split: str, names: VideoNames) -> str:
     videos = names.candidates(name)
-    own = [video for video in videos if split_in_path(str(PurePosixPath(video).parent)) == split]
+    own = [video for video in videos if _split_of_video(video) == split]
     return own[0] if len(videos) > 1 and len(own) == 1 else name
+
+
+def _split_of_video(name: str) -> str | None:
+    return split_in_path(str(PurePosixPath(name).parent))
+
+
+def reject_other_split(table_name: str, by_video: RowsByVideo, videos: Iterable[str]) -> None:
+    """Raise DatasetError if an anomaly in `test.csv` that names no folder labels a training video, or the reverse.
+
+    Its row may mean one of the test `videos` that has been moved or renamed.
+    """
+    split = split_in_path(table_name)
+    strays = [
+        (video, row)
+        for video, rows in by_video.items()
+        for row in rows
+        if {split, _split_of_video(video)} == {"train", "test"} and row.label != 0 and not _split_of_video(row.video)
+    ]
+    if strays and split in map(_split_of_video, videos):
+        video, row = strays[0]
+        raise DatasetError(
+            f"{row.where}: {row.video!r} fits only {video}, which is in the other split; correct the name, or write "
+            f"{video!r} if you mean that video"
+        )
 
 
 def join_tables(tables: Mapping[str, RowsByVideo]) -> RowsByVideo:
