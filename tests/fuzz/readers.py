@@ -430,6 +430,11 @@ OTHERS: dict[str, Reader] = {
     "weights/torch": _file(
         "n.pth", lambda path: torch.save({"a": torch.ones(3)}, path), lambda path: load_state_dict(_weights(path))
     ),
+    "weights/legacy-torch": _file(
+        "n.pth",
+        lambda path: torch.save({"a": torch.ones(3)}, path, _use_new_zipfile_serialization=False),
+        lambda path: load_state_dict(_weights(path)),
+    ),
     "weights/torchscript": _file("n.pt", write_program, lambda path: load_state_dict(_weights(path))),
     "weights/caffe2": _file("n.pkl", _caffe2, lambda path: read_parameters(_weights(path))),
     "weights/onnx": _network("n.onnx", heatmap_net, lambda path: open_session(str(path), path.name, Machine())),

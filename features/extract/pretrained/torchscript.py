@@ -74,11 +74,11 @@ def _named_tensors(module: _Module, prefix: str, seen: set[int]) -> Iterator[tup
             yield from _named_tensors(value, f"{prefix}{name}.", seen)
 
 
-def _rebuild_tensor(storage: Tensor, offset: int, size: tuple[int, ...], stride: tuple[int, ...], *_: Any) -> Tensor:
+def rebuild_tensor(storage: Tensor, offset: int, size: tuple[int, ...], stride: tuple[int, ...], *_: Any) -> Tensor:
     """Rebuild a tensor as a view of its storage. torch rejects views that are out of bounds."""
     if math.prod(size) > len(storage):
         raise ValueError(f"a tensor of shape {size} has only {len(storage)} values")
-    return torch.as_strided(storage, size, stride, offset)
+    return torch.as_strided(storage, size, stride, storage.storage_offset() + offset)
 
 
 class _Unpickler(pickle.Unpickler):
@@ -92,7 +92,7 @@ class _Unpickler(pickle.Unpickler):
             return _Module
         if module == "torch" and name in _STORAGE_DTYPES:
             return _STORAGE_DTYPES[name]
-        allowed = {("torch._utils", "_rebuild_tensor_v2"): _rebuild_tensor, ("collections", "OrderedDict"): dict}
+        allowed = {("torch._utils", "_rebuild_tensor_v2"): rebuild_tensor, ("collections", "OrderedDict"): dict}
         if (module, name) not in allowed:
             raise pickle.UnpicklingError(f"{module}.{name} is not allowed in a weights file")
         return allowed[module, name]
