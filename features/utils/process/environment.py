@@ -12,6 +12,7 @@ from pathlib import Path
 MODEL_CACHES = {"HF_HOME": "huggingface", "TORCH_HOME": "torch"}
 # The short names of notebooks' plotting backends -> the package that has each.
 NOTEBOOK_BACKENDS = {"inline": "matplotlib_inline", "widget": "ipympl", "ipympl": "ipympl"}
+MAX_HUB_TIMEOUT = 86_400  # seconds
 
 
 def drop_missing_backend() -> None:
@@ -20,6 +21,13 @@ def drop_missing_backend() -> None:
     package = backend.partition("module://")[2].partition(".")[0] or NOTEBOOK_BACKENDS.get(backend)
     if package and not find_spec(package):
         del os.environ["MPLBACKEND"]
+
+
+def limit_hub_timeout() -> None:
+    """Cap HF_HUB_ETAG_TIMEOUT. The Hub client overflows beyond 24 days, which someone who wants no timeout may set."""
+    seconds = os.environ.get("HF_HUB_ETAG_TIMEOUT", "")
+    if seconds.isdecimal():
+        os.environ["HF_HUB_ETAG_TIMEOUT"] = str(min(int(seconds), MAX_HUB_TIMEOUT))
 
 
 def has_terminal() -> bool:

@@ -120,9 +120,3 @@ def test_rt_detr_rejects_an_unsupported_side(tmp_path: Path, side: int, advised:
         return
     with pytest.raises(ConfigError, match=f"multiple of 32 and at least 128, not {side}; set side: {advised}$"):
         detector(tmp_path, side=side, weights="random")
-
-
-def test_a_timeout_of_decades_still_downloads(hub, tmp_path, monkeypatch):
-    hub.add("owner/net", tmp_path / "empty", **FILES)
-    monkeypatch.setattr(constants, "HF_HUB_ETAG_TIMEOUT", 1_500_000_000)
-    assert (download_from_hub("owner/net", tmp_path / "downloaded") / "model.safetensors").read_bytes() == b"weights"

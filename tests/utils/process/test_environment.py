@@ -10,7 +10,7 @@ import pytest
 
 from features.extract.pretrained.hub_cache import find_cached_model
 from features.utils.process import environment
-from features.utils.process.environment import writable_folders
+from features.utils.process.environment import limit_hub_timeout, writable_folders
 from tests.datasets import layouts
 
 FOLDERS = ("XDG_CACHE_HOME", "XDG_CONFIG_HOME", "HF_HOME", "HF_HUB_CACHE", "TORCH_HOME", "MPLCONFIGDIR")
@@ -62,3 +62,10 @@ def test_a_run_finishes(tmp_path, monkeypatch, scheduler):
     result = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stderr
     assert (tmp_path / "work" / "report.html").exists()
+
+
+@pytest.mark.parametrize(("given", "used"), [("30", "30"), ("1500000000", "86400"), ("", "")])
+def test_a_timeout_of_decades_is_capped(monkeypatch, given, used):
+    monkeypatch.setenv("HF_HUB_ETAG_TIMEOUT", given)
+    limit_hub_timeout()
+    assert os.environ["HF_HUB_ETAG_TIMEOUT"] == used
