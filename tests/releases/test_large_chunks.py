@@ -1,7 +1,5 @@
 """Tables in the large chunks of a release are reused, and equal the tables that are written today."""
 
-import shutil
-
 import numpy as np
 import pytest
 
@@ -11,18 +9,12 @@ from features.store.store import Store
 from tests.releases.keep import TABLE_STORES, TABLES_CONFIG
 from tests.releases.samples import install_sample, release_samples
 from tests.support.lab import Lab, computed
-from tests.support.paths import PROJECT
 
 KINDS = {"boxes", "poses", "tracks", "objects"}
 
 
 @pytest.fixture(params=release_samples("large_chunks"))
 def lab(request, tmp_path, monkeypatch):
-    def write_as_then(path, images, view):
-        list(images)  # rendering also collects the poses
-        shutil.copyfile(PROJECT / f"tests/golden/plaza/{path.parents[1].name}.mp4", path)
-
-    monkeypatch.setattr("features.plaza.writer.write_video", write_as_then)
     monkeypatch.chdir(install_sample(request.param, tmp_path))
     return Lab(tmp_path)
 

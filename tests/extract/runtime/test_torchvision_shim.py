@@ -32,4 +32,4 @@ def test_missing_or_invalid_extension_does_not_load(tmp_path):
 def test_missing_torchvision_gives_an_install_hint(monkeypatch):
     monkeypatch.setattr(torchvision_shim.importlib.util, "find_spec", lambda name: None)
     with pytest.raises(PackageMissing, match="pip install"):
-        import_torchvision("torchvision.ops")
+        import_torchvision.__wrapped__("torchvision.ops")  # an earlier test may have filled the cache
