@@ -13,6 +13,7 @@ from typing import Any
 
 import numpy as np
 
+from features.utils.process.locks import call_locked
 from features.utils.process.signal_errors import raise_if_from_handler
 
 LOGGER = logging.getLogger("features")
@@ -23,7 +24,7 @@ ENTRY_BYTES = 8 * ENTRY_VALUES
 SPARE_BYTES = 256 * 2**20
 
 # File locks exclude only other processes.
-_THREADS = threading.RLock()  # unlike a Lock, only its owner can release it
+_THREADS = threading.RLock()
 os.register_at_fork(before=_THREADS.acquire, after_in_parent=_THREADS.release, after_in_child=_THREADS.release)
 
 
@@ -108,15 +109,12 @@ def _call_locked[T](function: Callable[..., T], file: int, *arguments: Any) -> T
     Unlike `flock`, `lockf` also separates those that inherited the file. This uses no context manager, because Ctrl-C
     can keep one from being left, and the next read would then wait forever.
     """
+    return call_locked(_THREADS, _call_with_file_lock, function, file, *arguments)
+
+
+def _call_with_file_lock[T](function: Callable[..., T], file: int, *arguments: Any) -> T:
     try:
-        _THREADS.acquire()
-        try:
-            fcntl.lockf(file, fcntl.LOCK_EX)
-            return function(file, *arguments)
-        finally:
-            fcntl.lockf(file, fcntl.LOCK_UN)
+        fcntl.lockf(file, fcntl.LOCK_EX)
+        return function(file, *arguments)
     finally:
-        try:  # noqa: SIM105
-            _THREADS.release()
-        except RuntimeError:  # interrupted while waiting
-            pass
+        fcntl.lockf(file, fcntl.LOCK_UN)

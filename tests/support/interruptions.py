@@ -12,6 +12,8 @@ import pytest
 
 # An exception inside Python's own locks can leave them held, which no caller can prevent.
 _FRAGILE_MODULES = ("threading", "concurrent.futures._base", "concurrent.futures.thread")
+# So can one just after `with` has acquired a lock, in Python 3.14.
+_FRAGILE_CALLS = ("lock.__enter__", "RLock.__enter__")
 # A signal may land in a finalizer, or between an `open` and its `with`. Such tests end with `gc.collect()`.
 at_random_points = pytest.mark.filterwarnings(
     "ignore::pytest.PytestUnraisableExceptionWarning", "ignore::ResourceWarning"
@@ -69,6 +71,8 @@ def call_with_signal(call: Callable[[], Any], point: int, send: Callable[[], Non
 
 def _profile(call: Callable[[], Any], visit: Callable[[Any], None]) -> Any:
     def profile(frame, event, argument):
+        if event == "c_return" and getattr(argument, "__qualname__", "") in _FRAGILE_CALLS:
+            return
         if event in ("call", "c_return") and frame.f_globals.get("__name__") not in (*_FRAGILE_MODULES, __name__):
             visit(frame)
 

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from features.errors import FeaturesError, Transient
+from features.utils.process.locks import call_locked
 from features.utils.process.signal_errors import raise_if_from_handler
 from features.utils.process.system import (
     died_of_memory,
@@ -50,13 +51,16 @@ def read_in_subprocess[T](read: Callable[..., T], path: Path, *more: Any) -> T:
         return read(path, *more)
     size = path.stat().st_size
     limits = round(BASE_CPU_SECONDS + size * SECONDS_PER_BYTE), BASE_MEMORY + size * MEMORY_PER_BYTE
-    with _lock:
-        reader = _running.get(os.getpid())
-        if reader is None or not reader.usable():
-            _end()
-            reader = _running[os.getpid()] = _Subprocess()
-        result: T = reader.answer(limits, read, path, *more)
-        return result
+    result: T = call_locked(_lock, _ask_subprocess, limits, read, path, *more)
+    return result
+
+
+def _ask_subprocess(*request: Any) -> Any:
+    reader = _running.get(os.getpid())
+    if reader is None or not reader.usable():
+        _end()
+        reader = _running[os.getpid()] = _Subprocess()
+    return reader.answer(*request)
 
 
 class _Subprocess:
@@ -123,7 +127,7 @@ class _Subprocess:
         return f"{cause}; if this happens in every run, download or copy it again"
 
 
-_lock = threading.Lock()
+_lock = threading.RLock()
 # Keyed by the PID of the owner, so that a fork leaves its parent's subprocess alone.
 _running: dict[int, _Subprocess] = {}
 
