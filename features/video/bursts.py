@@ -85,7 +85,7 @@ def file_remedy(file: Path, fps: float) -> str:
     """Return how to space a file's frames evenly. The copy keeps the start time of its name or its header."""
     source, copy = map(ffmpeg_argument, (file, file.with_stem(f"{file.stem}-even")))
     command = f"ffmpeg -i {source} -map_metadata 0 -c copy -bsf:v setts=ts=N/{fps:.4g}/TB {copy}"
-    return f"make a copy at its mean rate, and give it this file's name: {command}"
+    return f"replace it, under the same name, with a copy at its mean rate: {command}"
 
 
 def stream_remedy(fps: float) -> str:
