@@ -109,7 +109,7 @@ def _call_locked[T](function: Callable[..., T], file: int, *arguments: Any) -> T
     Unlike `flock`, `lockf` also separates those that inherited the file. This uses no context manager, because Ctrl-C
     can keep one from being left, and the next read would then wait forever.
     """
-    return call_locked(_THREADS, _call_with_file_lock, function, file, *arguments)
+    return call_locked(_THREADS, lambda: _call_with_file_lock(function, file, *arguments))
 
 
 def _call_with_file_lock[T](function: Callable[..., T], file: int, *arguments: Any) -> T:
