@@ -31,8 +31,8 @@ from features.utils.text.urls import redact
 
 # Maximum message length in characters. Messages can quote file contents of any length.
 LONGEST = 480
-# The words that introduce a list of valid choices, which does not count towards that length.
-_BEFORE_CHOICES = re.compile(r"; available: |\bone of:? | differs between the (?:projects|configs) ")
+# The words that introduce a list of valid choices or a command to paste, which does not count towards that length.
+_BEFORE_CHOICES = re.compile(r"; available: |\bone of:? | differs between the (?:projects|configs) |: (?=ffmpeg -)")
 # Every config has a recipe for frames, but by default they are decoded again whenever they are needed.
 FRAMES_NOT_STORED = "frames are not stored; set frames: lossless or frames: jpeg under 'features' in the config"
 

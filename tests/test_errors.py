@@ -48,3 +48,8 @@ def test_a_list_of_choices_is_never_cut(introduction: str) -> None:
     problem, _, listed = str(ConfigError(f"boxes: {inner}")).partition(introduction)
     assert listed == choices
     assert len(problem) < 500
+
+
+def test_a_command_is_not_cut_with_the_long_problem_before_it() -> None:
+    command = f"ffmpeg -i {'a' * 150} -c copy {'b' * 150}"
+    assert str(ConfigError(f"{'x' * 600}; replace it with a copy: {command}")).endswith(f": {command}")
