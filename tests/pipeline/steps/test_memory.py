@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from features.extract.runtime.gpus import torch_has_cuda
 from tests.support.memory import MB, Peak, watched, write_long_video
 
 RULES = ("survey", "frames", "flow", "boxes")
@@ -35,7 +36,7 @@ def test_a_video_three_times_as_long_takes_no_more_memory(project: Path, tmp_pat
     """The decoder's read-ahead buffer is bounded, but is not yet full after a few hundred frames."""
     short, long = (peak_memory(project, tmp_path / str(frames), frames, 4 * MB) for frames in (300, 900))
     print(f"peak memory: {short} for 300 frames, {long} for 900")
-    assert long.total < 700 * MB
+    assert long.total < (1050 if torch_has_cuda() else 700) * MB  # importing a CUDA build takes 335 MB more
     assert long.own - short.own < 15 * MB
 
 
