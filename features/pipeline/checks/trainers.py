@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from features.pipeline.state.run import Run
-from features.pipeline.state.run_model import RunRecipe
+from features.pipeline.state.run_model import RunRecipe, untrained_programs
 from features.pipeline.state.scope import WHOLE_PLAN, Scope
 
 
@@ -17,10 +17,9 @@ def trainer_problems(run: Run, scope: Scope = WHOLE_PLAN, in_this_environment: b
 
 def _problems(run: Run, scope: Scope, in_this_environment: bool) -> Iterator[str]:
     checked = set()
-    for stage in run.stages.models:
+    for stage in untrained_programs(run, scope):
         recipe = stage.recipe
-        if not (isinstance(recipe, RunRecipe) and scope.has_model(stage.label) and run.needs_training(stage)):
-            continue
+        assert isinstance(recipe, RunRecipe)
         if in_this_environment or recipe._has_own_environment:
             yield recipe._software_problem()
         # All seeds get the same export.

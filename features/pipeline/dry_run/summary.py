@@ -17,7 +17,7 @@ from features.pipeline.dry_run.table import Row, forecast_rows, format_rows, for
 from features.pipeline.estimates.advice import cheaper_choices, feature_notes, is_long_run, unread_work
 from features.pipeline.estimates.costs import GPU_SPEEDUP
 from features.pipeline.estimates.forecast import Forecast
-from features.pipeline.estimates.sizes import concurrent_exports, free_bytes, scratch_bytes
+from features.pipeline.estimates.sizes import free_bytes, work_folder_bytes
 from features.pipeline.estimates.steps import StepsEstimate, estimate_steps
 from features.pipeline.notices.code_changes import code_notices
 from features.pipeline.planning.moved_folders import folder_notices
@@ -167,9 +167,9 @@ def cost_notes(forecast: Forecast, rows: Sequence[Row]) -> Iterator[str]:
     """Yield the lines below the table: further costs, and advice."""
     run = forecast.run
     videos = forecast.footage.videos
-    for label, size in (scratch_bytes(run, videos) | concurrent_exports(run, videos)).items():
+    for need, size in work_folder_bytes(run, videos).items():
         if size >= _NOTABLE_BYTES:
-            yield f"training {label} needs a temporary file of about {format_size(size)} in {run.config.work}"
+            yield f"{need} of about {format_size(size)} in {run.config.work}"
     if unknown := int(np.count_nonzero(~run.videos.known)):
         indexing = format_duration(remaining_work(forecast, "index")["seconds"])
         yield f"{format_count(unknown, 'video is', 'videos are')} not indexed yet, which takes about {indexing}"
@@ -182,13 +182,20 @@ def cost_notes(forecast: Forecast, rows: Sequence[Row]) -> Iterator[str]:
     if run.stages.models:
         yield f"models: {', '.join(stage.label for stage in run.stages.models)}"
     steps = estimate_steps(forecast)
+    yield from _step_times(steps)
+    yield from advice(forecast, steps)
+    yield from map(printable, label_warnings(run))
+
+
+def _step_times(steps: StepsEstimate) -> Iterator[str]:
+    """Yield the time besides the features, and its larger parts."""
     if steps.seconds:
         yield f"models, report and start-up: about {format_rough_duration(steps.seconds)}{_untimed(steps)}"
         yield from (f"  training {label}: ~{format_duration(seconds)}" for label, seconds in steps.training.items())
+    if steps.exports >= 60:
+        yield f"  exporting features: ~{format_duration(steps.exports)}"
     if steps.baselines >= 60:
         yield f"  baselines on flow: ~{format_duration(steps.baselines)}"
-    yield from advice(forecast, steps)
-    yield from map(printable, label_warnings(run))
 
 
 def full_summary(forecast: Forecast, reasons: Sequence[Reason]) -> str:

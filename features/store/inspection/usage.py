@@ -52,8 +52,8 @@ def overhead_bytes(store: Path) -> dict[str, int]:
 
 
 def folder_bytes(folder: Path) -> int:
-    """Return the total size in bytes of the files under a folder."""
-    return sum(map(size, folder.rglob("*")))
+    """Return the total size in bytes of the files under a folder. A symbolic link takes none."""
+    return sum(size(path) for path in folder.rglob("*") if not path.is_symlink())
 
 
 def _references(roots: Sequence[Manifest]) -> Iterator[tuple[str, str, str, Iterable[str]]]:

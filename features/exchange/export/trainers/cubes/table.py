@@ -43,6 +43,7 @@ class CubeTrainer:
     splits   the splits whose boxes and cubes the trainer reads
     pairing  the flow pairing of the reference code
     cubes    the cube parameters that it requires
+    reads    the kinds whose files its code opens, besides the labels
     lengths  where its code hard-codes the lengths of the test videos; "" if it does not
     order    the folder for the list of the test videos, which is written with their cubes; "" for no list
     repositories  the papers' code that reads this layout, each with its steps
@@ -57,6 +58,7 @@ class CubeTrainer:
     cubes: Mapping[str, object]
     write_cubes: WriteCubes
     write_labels: WriteLabels
+    reads: tuple[str, ...] = ("cubes",)
     lengths: str = ""
     order: str = ""
     repositories: Sequence[Repository[CubeDataset]] = ()
@@ -88,6 +90,7 @@ CUBE_TRAINERS = {
         cubes={"context": 2, "border": "hard", "patch": 32},
         write_cubes=write_lbrspr_cubes,
         write_labels=write_lbrspr_labels,
+        reads=("cubes", "frames"),
         order="raw_datasets/{name}",
         repositories=[LBRSPR],
     ),

@@ -21,12 +21,15 @@ from features.exchange.export.output import file_names
 from features.exchange.export.trainers.clips.shared.lists import ClipVideo
 from features.exchange.export.trainers.clips.shared.text_prompts import CLIP_CHANNELS
 from features.exchange.export.trainers.clips.table import TRAINERS
+from features.exchange.export.trainers.jobs.shared_files import STEM
+from features.exchange.export.trainers.jobs.unlabelled_layouts import write_unlabelled_lists
 from features.exchange.export.trainers.layouts import Trainer
 from features.exchange.export.trainers.script import plan_scripts
 from features.exchange.export.trainers.steps import NO_OPTIONS
 from features.extract.clips.imported import ClipImportRecipe
 from features.extract.clips.recipe import ClipsRecipe
 from features.pipeline.state.run import Run
+from features.pipeline.state.run_model import usable_rows
 from features.utils.text.formatting import format_count
 
 _SAMPLED_FILES = 5  # one faulty file must cost only its video
@@ -37,6 +40,8 @@ Labels = Mapping[int, np.ndarray | None]
 
 def foreseen_obstacle(run: Run, stage: ModelStage, trainer: Trainer, crop: int | None) -> str:
     """Return the line on why the trainer cannot run; "" if no reason is known."""
+    if not stage.recipe._gets_test_labels:
+        return _obstacle_without_labels(run, stage, trainer, crop)
     try:
         labels = {row: _labels(run, row) for row in run.training_rows(stage) if not run.videos.problems[row]}
     except FeaturesError:  # the survey reports faulty labels, before any training
@@ -50,6 +55,22 @@ def foreseen_obstacle(run: Run, stage: ModelStage, trainer: Trainer, crop: int |
             require_cube_parameters(trainer.layout, run.called, recipe)
     except ConfigError as error:
         return f"{trainer.repository.name} cannot run on this dataset: {error}"
+    return ""
+
+
+def _obstacle_without_labels(run: Run, stage: ModelStage, trainer: Trainer, crop: int | None) -> str:
+    """Check only the layout's lists. The user's code need not have the limits of the authors'."""
+    if trainer.kind != "clips" or not (rows := usable_rows(run, stage)):
+        return ""
+    recipe = run.stages.feature(stage.reads["clips"])
+    assert isinstance(recipe, ClipsRecipe)
+    try:
+        assumed = _assumed_clips(run, recipe, rows, crop, _clip_span(run, recipe) or (CLIP_FRAMES, CLIP_FRAMES))
+        stored = replace(assumed, video=run.videos[rows[0]].id, rows=1, consecutive=assumed.aligned)
+        with tempfile.TemporaryDirectory() as folder:
+            write_unlabelled_lists(run, trainer, [stored], {("", STEM): rows[0]}, crop, Path(folder))
+    except ConfigError as error:
+        return f"{stage.label} cannot run on this dataset: {error}"
     return ""
 
 
@@ -82,10 +103,7 @@ def _obstacle_of_clips(run: Run, stage: ModelStage, trainer: Trainer, crop: int 
     recipe = run.stages.feature(stage.reads["clips"])
     assert isinstance(recipe, ClipsRecipe)
     length, stride = _clip_span(run, recipe) or ((1, 1) if layout.timing == "frames" else (CLIP_FRAMES, CLIP_FRAMES))
-    shared = _assumed_clips(run, recipe, list(labels), is_aligned=stride == CLIP_FRAMES and length <= CLIP_FRAMES)
-    if crop is not None and crop >= shared.crops and (recipe.source.crops or recipe.source.roles):
-        raise ConfigError(f"the clips have {format_count(shared.crops, 'crop')}, so 'crop: {crop}' is out of range")
-
+    shared = _assumed_clips(run, recipe, list(labels), crop, (length, stride))
     stored = [
         replace(shared, video=run.videos[row].id, rows=1 if values is None else math.ceil(len(values) / stride))
         for row, values in labels.items()
@@ -110,8 +128,12 @@ def _clip_span(run: Run, recipe: ClipsRecipe) -> tuple[int, int] | None:
     return (view.length, view.stride) if view and view.length and view.stride and not view.fps else None
 
 
-def _assumed_clips(run: Run, recipe: ClipsRecipe, rows: Sequence[int], is_aligned: bool) -> StoredClips:
-    """Return what the clips of all videos will have in common."""
+def _assumed_clips(
+    run: Run, recipe: ClipsRecipe, rows: Sequence[int], crop: int | None, span: tuple[int, int]
+) -> StoredClips:
+    """Return what the clips of all videos will have in common. Raises ConfigError if they lack the `crop`."""
+    length, stride = span
+    is_aligned = stride == CLIP_FRAMES and length <= CLIP_FRAMES
     source = recipe.source
     is_imported = isinstance(source, ClipImportRecipe)
     has_segments = isinstance(source, ClipImportRecipe) and source.layout == "segments"
@@ -119,6 +141,8 @@ def _assumed_clips(run: Run, recipe: ClipsRecipe, rows: Sequence[int], is_aligne
     channels = source.channels or CLIP_CHANNELS
     if is_imported:
         crops, channels = mode(source.estimated_shape(run.videos[row]) for row in rows[:_SAMPLED_FILES])
+    if crop is not None and crop >= crops and (source.crops or source.roles):
+        raise ConfigError(f"the clips have {format_count(crops, 'crop')}, so 'crop: {crop}' is out of range")
     return StoredClips(
         dataset=run.called,
         video="",

@@ -79,6 +79,7 @@ class PoseLayout:
     finish          calls `write_lists`; returns a summary line per file or folder
     normal_only     whether abnormal training videos are left out
     shortest_track  a video without a track of this many frames is left out
+    separator       what `write` puts between the two numbers of a clip's name
     """
 
     root: Path
@@ -89,6 +90,7 @@ class PoseLayout:
     repositories: Sequence[Repository[PoseExport]]
     normal_only: bool = False
     shortest_track: int = 0
+    separator: str = "_"
 
     @property
     def trainer(self) -> str:

@@ -33,6 +33,7 @@ from features.utils.text.formatting import format_count
 
 TRACK_DIRS = {"train": "training/trajectories", "test": "testing/trajectories"}
 MASK_DIR = "testing/test_frame_mask"
+SEPARATOR = "-"
 WINDOW = 6  # `seg_len`; both evaluations fail on a video without a window
 DCMD_WINDOW = 7
 TRAINING_STRIDE = 6  # `seg_stride`, which is the distance between the poses of one window
@@ -43,7 +44,7 @@ def _write(folder: Path, clip: str, people: People) -> Sequence[str]:
     for track in split_by_track(people):
         points = np.where(track.keypoints[..., 2:] != 0, track.keypoints[..., :2], 0).astype(np.float32)
         table = np.column_stack([track.frames + 1, points.reshape(len(track), -1)])  # both evaluations subtract 1
-        path = folder / clip.replace("_", "-") / f"{track.ids[0]:04d}.csv"
+        path = folder / clip.replace("_", SEPARATOR) / f"{track.ids[0]:04d}.csv"
         with atomic_write(path) as partial, partial.open("w", encoding="ascii") as file:
             np.savetxt(file, table, fmt="%.9g", delimiter=",")
     return ["poses without a track were left out"] if (people.ids < 0).any() else []
@@ -164,4 +165,5 @@ MOCODAD_LAYOUT = PoseLayout(
     ],
     normal_only=True,
     shortest_track=WINDOW,
+    separator=SEPARATOR,
 )

@@ -1,3 +1,3 @@
-from tests.exchange.export.trainers.jobs.project import project
+from tests.exchange.export.trainers.jobs.project import project, with_poses
 
-__all__ = ["project"]
+__all__ = ["project", "with_poses"]

@@ -23,7 +23,8 @@ from features.video.windows import TailPolicy
 # Selects which of a video's per-crop files appear in a list.
 CropSelector = Callable[[Sequence[Path]], Sequence[Path]]
 XD_LABEL_MARKER = "_label_"
-XD_NORMAL_MARKER = f"{XD_LABEL_MARKER}A"
+NORMAL_CODE = "A"
+XD_NORMAL_MARKER = f"{XD_LABEL_MARKER}{NORMAL_CODE}"
 _XD_CODES = re.compile(rf"{XD_LABEL_MARKER}((?:A|G|B\d)(?:-(?:0|G|B\d))*)\Z")
 
 
@@ -38,6 +39,7 @@ class ClipVideo:
     class_runs  returns class -> half-open intervals of an abnormal video, or None if the dataset does not list them;
              raises DatasetError if it should, but they are unknown
     is_imported  whether the rows come from files, so that no option changes which frames they cover
+    codes    its classes as in XD-Violence's names, if `name` does not end with them
     """
 
     name: str
@@ -49,6 +51,7 @@ class ClipVideo:
     id: str = ""
     class_runs: Callable[[], Mapping[str, Sequence[tuple[int, int]]] | None] | None = None
     is_imported: bool = False
+    codes: str = ""
 
     def advice_on_rows(self, if_computed: str) -> str:
         """Return how to get rows that are `aligned`."""
@@ -180,7 +183,7 @@ def write_vadclip_lists(export: ClipExport) -> list[str]:
     """Write VadCLIP's lists `path,label`, with the class or, for XD-Violence, all codes in the name (`B1-G`)."""
     return [
         _write_classes(export, "train", all_crops),
-        _write_classes(export, "test", vadclip_test_crop),
+        _write_classes(export, "test", first_crop if has_xd_names(export) else vadclip_test_crop),
         write_ground_truth(export, "gt_{}.npy"),
         _write_segments(export),
     ]
@@ -195,10 +198,16 @@ def segments_of(video: ClipVideo) -> tuple[list[list[int]], list[str]]:
     return _segments(video, _xd_codes(video))
 
 
+def video_codes(name: str) -> str:
+    """Return the codes of XD-Violence at the end of a name, such as `B1-G-0`; "" if it has none."""
+    match = _XD_CODES.search(name)
+    return match[1] if match else ""
+
+
 def _xd_codes(video: ClipVideo) -> str:
-    """Return the codes of XD-Violence at the end of a name, such as `B1-G-0`; "" if none agree with the annotation."""
-    match = _XD_CODES.search(video.name)
-    return match[1] if match and (match[1] != "A") == video.annotation.abnormal else ""
+    """Return a video's codes; "" if they contradict its annotation."""
+    codes = video.codes or video_codes(video.name)
+    return codes if (codes != NORMAL_CODE) == video.annotation.abnormal else ""
 
 
 def has_xd_names(export: ClipExport) -> bool:
