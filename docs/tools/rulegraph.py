@@ -9,8 +9,9 @@ from pathlib import Path
 
 PROJECT = Path(__file__).parents[2]
 IMAGE = PROJECT / "docs/images/rulegraph.svg"
-# The shipped chain, plus the default model and its feature.
-OVERRIDES = ("root=videos", "features={motion: dis}", "models=[unusual, lbrspr, stgnf, arnet]")
+# The shipped chain, plus the default model and its feature, and a trainer that reads an export.
+MODELS = "[unusual, lbrspr, stgnf, arnet, {name: repository, trainer: RTFM}]"
+OVERRIDES = ("root=videos", "features={motion: dis}", f"models={MODELS}")
 # A dry run decodes nothing, so placeholders will do.
 VIDEOS = ("train/normal/a.mp4", "train/abnormal/b.mp4", "test/c.mp4")
 STYLE = """

@@ -294,20 +294,50 @@ np.savez(out / "scores.npz", **{row["video"]: np.arange(4.0)})
 """
 
 
-@pytest.mark.slow
-def test_a_script_with_its_own_python_gets_a_gpu_and_nothing_else_does(shared):
-    run = Run(shared, "own script", partition="")
+# Its first attempt waits for SIGTERM, and then takes two seconds to save.
+SAVING = """
+import pathlib, signal, sys, time
+saved = pathlib.Path(sys.argv[2], "saved")
+if not saved.exists():
+    signal.signal(signal.SIGTERM, lambda *_: (time.sleep(2), saved.touch(), sys.exit(1)))
+    pathlib.Path(sys.argv[2], "started").touch()
+    time.sleep(600)
+"""
+
+
+def script_run(shared, name, text, **options):
+    run = Run(shared, name, partition="")
     run.write_project("", features={"flow": "dis"})
     (code := run.folder / "code").mkdir()
-    (code / "main.py").write_text(SCRIPT)
+    (code / "main.py").write_text(text)
     commit_all(code)
-    entry = {"code": "code", "command": "python main.py {data} {out}", "inputs": ["flow"], "python": sys.executable}
+    entry = {"code": "code", "command": "python main.py {data} {out}", "inputs": ["flow"], **options}
     run.configure("config.yaml", {"models": [{"name": "script", **entry}]})
-    with site("main"):
+    return run
+
+
+@pytest.mark.slow
+def test_a_script_with_its_own_python_gets_a_gpu_and_its_export_does_not(shared):
+    run = script_run(shared, "own script", SCRIPT, python=sys.executable)
+    with site("plain"):
         run.end(run.submit("--retries", "0"))
     assert re.search(r"(?m)^code +100\.0", run.log())
-    assert [minutes for size, minutes in run.accounted("ReqTRES,TimelimitRaw") if "gpu" in size] == ["720"]
+    jobs = run.accounted("ReqTRES,Partition,TimelimitRaw")
+    assert [(partition, minutes) for size, partition, minutes in jobs if "gpu" in size] == [("gpu", "720")]
+    assert {partition for size, partition, _ in jobs if "gpu" not in size} == {"plain"}
+    assert [*run.folder.glob(".snakemake/slurm_logs/rule_export_features")] and "export" in run.log()
     assert "computing on 0" in next(run.folder.glob("work/plans/*/logs/train/*.log")).read_text()
+
+
+@pytest.mark.slow
+def test_a_script_can_save_at_the_time_limit(shared):
+    run = script_run(shared, "saving script", SAVING + SCRIPT)
+    with site("main"):
+        process = run.submit()
+        wait_for(lambda: [*run.folder.glob("work/checkpoints/*/out/started")], 400)
+        time_out(output_of("squeue", "-h", "-t", "running", "-o", "%i"))
+        run.end(process)
+    assert re.search(r"(?m)^code +100\.0", run.log())
 
 
 @pytest.mark.slow
