@@ -108,8 +108,7 @@ class UserClassModel(Model[UserClassRecipe]):
         self, videos: list[Features], checkpoints: Checkpoints, files: FitFiles, progress: ProgressCallback
     ) -> tuple[FitOutcome, Callable[[], FitCheck]]:
         """Return the outcome of `fit`, and the function that checks it."""
-        validation = [video for video in videos if video.split == VALIDATION]
-        videos = [video for video in videos if video.split != VALIDATION]
+        videos, validation = _split_validation(videos)
         log = TrainingLog(progress, checkpoints.history)
         with (
             files.recording(),
@@ -119,12 +118,7 @@ class UserClassModel(Model[UserClassRecipe]):
             checkpoints.save_orders(self._code.option_orders())
             fitted = Instance(self._code, self._construct(self._code, cls))
             result = self._code.call(_supply(fitted.value.fit, log, checkpoints.folder, validation), list(videos))
-            if result is None:
-                returned = "none"
-            elif result is fitted.value:
-                returned = "self"
-            else:
-                returned = ""
+            returned = _describe_result(result, fitted.value)
             arrays, rest = split_state(None if returned else result)
         statistics = files.statistics() | self._code.order_statistics() | FitCheck().statistics()
         fresh = new_instance(fitted, self._create, warn=True)
@@ -261,6 +255,20 @@ class UserClassModel(Model[UserClassRecipe]):
     def _guarded(self, video: Features) -> Features:
         """Return the video with an `open` that explains a feature that is missing from `reads`."""
         return replace(video, open=partial(open_listed, video.open, self.recipe.reads))
+
+
+def _split_validation(videos: list[Features]) -> tuple[list[Features], list[Features]]:
+    """Return the videos to train on, and the validation videos."""
+    training = [video for video in videos if video.split != VALIDATION]
+    validation = [video for video in videos if video.split == VALIDATION]
+    return training, validation
+
+
+def _describe_result(result: Any, instance: Any) -> str:
+    """Return the statistic `RETURNED` for the result of an instance's `fit`; "" if that is a state."""
+    if result is None:
+        return "none"
+    return "self" if result is instance else ""
 
 
 def _takes_only_video(score: Callable[..., Any], has_fit: bool) -> bool:

@@ -10,7 +10,7 @@ be slow to show what another machine wrote to the cache:
 
 import json
 import zipfile
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import astuple, dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -27,6 +27,7 @@ from features.video.index import VideoIndex
 
 # The numeric columns and their dtypes.
 NUMERIC_COLUMNS = {"frames": np.int64, "heights": np.int64, "widths": np.int64, "rates": np.float64}
+_Location = tuple[dict[str, Any], int]  # a shard of the table, and a video's offset in it
 
 
 @dataclass(frozen=True, eq=False)
@@ -223,18 +224,26 @@ def _write_video_shards(path: Path, videos: RunVideos, with_labels: bool = False
             out.writestr(f"{first // SHARD_SIZE}.json", json.dumps(part))
 
 
-def _read(path: Path, listed: Mapping[int, Video]) -> RunVideos:
-    """Read the table for some videos, given as dataset row -> video."""
+def _read_shards(path: Path, rows: Collection[int]) -> list[_Location]:
+    """Return the shard of each of these dataset rows, and its offset there."""
+    numbers = {row // SHARD_SIZE for row in rows}
     try:
         with zipfile.ZipFile(path) as file:
-            parts = {
-                number: json.loads(file.read(f"{number}.json")) for number in {row // SHARD_SIZE for row in listed}
-            }
+            parts = {number: json.loads(file.read(f"{number}.json")) for number in numbers}
     except FileNotFoundError, zipfile.BadZipFile:
         raise ConfigError(
             f"there is no {path.name} in {path.parent}; run snakemake again to create a new plan"
         ) from None
-    locations = [(parts[row // SHARD_SIZE], row % SHARD_SIZE) for row in listed]
+    return [(parts[row // SHARD_SIZE], row % SHARD_SIZE) for row in rows]
+
+
+def _column(locations: Sequence[_Location], name: str) -> list[Any]:
+    return [part[name][offset] for part, offset in locations]
+
+
+def _read(path: Path, listed: Mapping[int, Video]) -> RunVideos:
+    """Read the table for some videos, given as dataset row -> video."""
+    locations = _read_shards(path, listed)
     first_part = locations[0][0] if locations else {}
     roles = first_part.get("files", {})
     return RunVideos(
@@ -242,16 +251,11 @@ def _read(path: Path, listed: Mapping[int, Video]) -> RunVideos:
             _relabelled(video, *part["labels"][offset]) if "labels" in part else video
             for video, (part, offset) in zip(listed.values(), locations, strict=True)
         ],
-        [part["digests"][offset] for part, offset in locations],
-        [part["problems"][offset] for part, offset in locations],
-        **{
-            name: np.array([part[name][offset] for part, offset in locations], kind)
-            for name, kind in NUMERIC_COLUMNS.items()
-        },
+        _column(locations, "digests"),
+        _column(locations, "problems"),
+        **{name: np.array(_column(locations, name), kind) for name, kind in NUMERIC_COLUMNS.items()},
         files={role: [part["files"][role][offset] for part, offset in locations] for role in roles},
-        indexes={
-            row: part["indexes"][offset] for row, (part, offset) in enumerate(locations) if part["indexes"][offset]
-        },
+        indexes={row: index for row, index in enumerate(_column(locations, "indexes")) if index},
         gapped={row for row, (part, offset) in enumerate(locations) if offset in part.get("gapped", ())},
         rate_notes=first_part.get("rate_notes", ()),
         stream_notes=first_part.get("stream_notes", ()),
