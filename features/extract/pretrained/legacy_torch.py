@@ -15,21 +15,9 @@ import torch
 from torch import Tensor
 
 from features.extract.pretrained.torch_check import LEGACY_HEADER_PICKLES, STUBS, GlobalUse, PickleStub, python3_name
-from features.extract.pretrained.torchscript import rebuild_tensor
+from features.extract.pretrained.torchscript import STORAGE_DTYPES, rebuild_tensor
 
 _MAGIC_NUMBER = 0x1950A86A20F9469CFC6C
-_STORAGE_DTYPES = {
-    "BFloat16": torch.bfloat16,
-    "Bool": torch.bool,
-    "Byte": torch.uint8,
-    "Char": torch.int8,
-    "Double": torch.float64,
-    "Float": torch.float32,
-    "Half": torch.float16,
-    "Int": torch.int32,
-    "Long": torch.int64,
-    "Short": torch.int16,
-}
 
 
 def _unwrap_parameter(tensor: Tensor, *_: Any) -> Tensor:
@@ -42,11 +30,7 @@ _GLOBALS: dict[str, Any] = {
     "torch._utils._rebuild_tensor_v2": rebuild_tensor,
     "torch._utils._rebuild_parameter": _unwrap_parameter,
     "torch.nn.parameter.Parameter": _unwrap_parameter,
-    **{
-        f"{module}.{name}Storage": dtype
-        for module in ("torch", "torch.cuda")
-        for name, dtype in _STORAGE_DTYPES.items()
-    },
+    **{f"{module}.{name}": dtype for module in ("torch", "torch.cuda") for name, dtype in STORAGE_DTYPES.items()},
 }
 
 

@@ -11,20 +11,23 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import numpy as np
 import torch
 from torch import Tensor
 
 from features.utils.process.signal_errors import raise_if_from_handler
 
-# torch storage class -> NumPy dtype.
-_STORAGE_DTYPES = {
-    "HalfStorage": np.float16,
-    "FloatStorage": np.float32,
-    "DoubleStorage": np.float64,
-    "LongStorage": np.int64,
-    "IntStorage": np.int32,
-    "BoolStorage": np.bool_,
+# The name of torch's storage class -> the type of its values.
+STORAGE_DTYPES = {
+    "BFloat16Storage": torch.bfloat16,
+    "BoolStorage": torch.bool,
+    "ByteStorage": torch.uint8,
+    "CharStorage": torch.int8,
+    "DoubleStorage": torch.float64,
+    "FloatStorage": torch.float32,
+    "HalfStorage": torch.float16,
+    "IntStorage": torch.int32,
+    "LongStorage": torch.int64,
+    "ShortStorage": torch.int16,
 }
 
 
@@ -90,8 +93,8 @@ class _Unpickler(pickle.Unpickler):
         """Resolve only the globals needed to rebuild tensors; scripted modules become stubs."""
         if module.startswith("__torch__"):
             return _Module
-        if module == "torch" and name in _STORAGE_DTYPES:
-            return _STORAGE_DTYPES[name]
+        if module == "torch" and name in STORAGE_DTYPES:
+            return STORAGE_DTYPES[name]
         allowed = {("torch._utils", "_rebuild_tensor_v2"): rebuild_tensor, ("collections", "OrderedDict"): dict}
         if (module, name) not in allowed:
             raise pickle.UnpicklingError(f"{module}.{name} is not allowed in a weights file")
@@ -99,8 +102,9 @@ class _Unpickler(pickle.Unpickler):
 
     def persistent_load(self, pid: Any) -> Tensor:
         """Read a tensor's storage from the archive."""
-        _, kind, key, *_ = pid
+        _, dtype, key, *_ = pid
         entry = self._archive.getinfo(f"{self._folder}/{key}")
         if entry.compress_type != zipfile.ZIP_STORED:
             raise ValueError("its tensor data is compressed")
-        return torch.from_numpy(np.frombuffer(bytearray(self._archive.read(entry)), kind))
+        content = bytearray(self._archive.read(entry))
+        return torch.frombuffer(content, dtype=dtype) if content else torch.empty(0, dtype=dtype, device="cpu")
