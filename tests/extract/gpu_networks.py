@@ -27,7 +27,7 @@ NOT_TORCH = {
 # Required options besides the backend name.
 ENTRIES: dict[tuple[str, str], dict[str, Any]] = {
     ("flow", "raft"): {"model": "small", "weights": "raft.pth", "iterations": 2},
-    ("boxes", "onnx"): {"weights": "boxes.onnx"},
+    ("boxes", "onnx"): {"weights": "boxes.onnx", "names": "coco"},
     ("boxes", "mmdet"): {"weights": "random", "config": "yolox_nano_8xb8-300e_coco"},
     ("boxes", "transformers"): {"model": "tiny/detr"},
     ("poses", "onnx"): {"weights": "heatmaps.onnx"},

@@ -36,7 +36,7 @@ def test_retrained_external_data_is_computed_again(lab):
 
 def test_a_detector_that_finds_nothing_gets_a_warning_even_with_motion_boxes(lab):
     save_mmdeploy(lab.folder / "net.onnx", stem_channels=3)
-    run(lab, motion="gradient")
+    run(lab, detector={"backend": "onnx", "weights": "net.onnx", "names": "coco"}, motion="gradient")
     for page in ("summary.txt", "report.html"):
         text = (lab.folder / "work" / page).read_text(encoding="utf-8")
         assert "net.onnx found nothing for boxes in 1 video" in text
