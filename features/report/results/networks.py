@@ -24,6 +24,8 @@ if TYPE_CHECKING:
 # A footnote must fit on a line. A digest stands for what is left out.
 MAX_OPTIONS, MAX_VALUE_LENGTH = 3, 40
 DIGEST = re.compile("[0-9a-f]{64}")
+# A model's `fit_sample_size` only matters on a dataset that is too small without it, and `python` is a local path.
+_NOT_OF_METHOD = ("seed", "fit_sample_size", "python")
 
 
 class Component(NamedTuple):
@@ -141,8 +143,8 @@ def _backend(recipe: Mapping[str, Any], values: Mapping[str, Any], place: str) -
 
 
 def _parameters(recipe: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the parameters that are part of a recipe's key, without a model's seed."""
-    ignored = {*PATH_FIELDS, *(["seed"] if recipe["kind"] == "model" else [])}
+    """Return the parameters that define a recipe's method."""
+    ignored = {*PATH_FIELDS, *(_NOT_OF_METHOD if recipe["kind"] == "model" else ())}
     if is_reference(recipe["backend"]):
         ignored.add("floats")  # it repeats options
         with suppress(ConfigError):  # a kind of a later version
