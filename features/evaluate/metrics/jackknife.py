@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 import numpy as np
 
@@ -19,51 +20,83 @@ class Jackknife:
     without: np.ndarray
 
 
+class _Runs(NamedTuple):
+    """One video's frames of one class, as runs of equal scores: their ranks, int64 (runs,), and their lengths."""
+
+    ranks: np.ndarray
+    frames: np.ndarray
+
+
 def jackknife_auc(videos: Sequence[LabelledFrames]) -> Jackknife:
     """Jackknife the pooled AUC exactly, in O(frames log frames). Each class must occur in two videos."""
-    video, rank, abnormal, normal = _ranked_frames(videos)
-    at_rank = np.bincount(rank, abnormal), np.bincount(rank, normal)
-    normal_below = _below(at_rank[1])[rank]
-    abnormal_above = abnormal.sum() - _below(at_rank[0])[rank]
-    # Correctly ordered pairs: all of them, those with a frame of each video, and those within each video.
-    ordered = abnormal @ normal_below
-    involved = np.bincount(video, abnormal * normal_below + normal * abnormal_above)
-    del at_rank, normal_below, abnormal_above  # the next sort needs the memory
-    positives, negatives = np.bincount(video, abnormal), np.bincount(video, normal)
-    own_rank = np.unique(video * (rank.max() + 1) + rank, return_inverse=True)[1]
-    own_below = _below(np.bincount(own_rank, normal))[own_rank] - (negatives.cumsum() - negatives)[video]
-    within = np.bincount(video, abnormal * own_below)
+    abnormal, normal, at_rank = _rank_frames(videos)
+    positives, negatives = (np.array([runs.frames.sum() for runs in each], np.float64) for each in (abnormal, normal))
+    normal_below = _below(at_rank[1])
+    abnormal_above = positives.sum() - _below(at_rank[0])
+
+    # Correctly ordered pairs: those with a video's abnormal frames, with its normal frames, and with both.
+    of_abnormal = np.array([(normal_below[runs.ranks] * runs.frames).sum() for runs in abnormal])
+    of_normal = np.array([(abnormal_above[runs.ranks] * runs.frames).sum() for runs in normal])
+    within = np.array([*map(_ordered_pairs, abnormal, normal, strict=True)])
+    ordered = of_abnormal.sum()
     pairs = (positives.sum() - positives) * (negatives.sum() - negatives)
-    return Jackknife(float(ordered / positives.sum() / negatives.sum()), (ordered - involved + within) / pairs)
+    without = (ordered - of_abnormal - of_normal + within) / pairs
+    return Jackknife(float(ordered / positives.sum() / negatives.sum()), without)
 
 
 def jackknife_ap(videos: Sequence[LabelledFrames]) -> Jackknife:
     """Jackknife the pooled average precision. Two videos must have abnormal frames."""
-    video, rank, abnormal, normal = _ranked_frames(videos)
-    value = _average_precision(np.stack([np.bincount(rank, abnormal), np.bincount(rank, normal)]))
-    edges = np.unique(rank[abnormal > 0])
+    abnormal, normal, at_rank = _rank_frames(videos)
+    value = _average_precision(at_rank)
+    edges = np.flatnonzero(at_rank[0])
     if len(edges) > AP_THRESHOLDS:
-        edges = np.unique(np.quantile(rank[abnormal > 0], np.linspace(0, 1, AP_THRESHOLDS), method="lower"))
-    bins = np.searchsorted(edges, rank, side="right")
+        ranks = np.sort(np.concatenate([runs.ranks for runs in abnormal]))
+        edges = np.unique(np.quantile(ranks, np.linspace(0, 1, AP_THRESHOLDS), method="lower"))
+    bins = np.searchsorted(edges, np.arange(at_rank.shape[1]), side="right")
 
-    def histogram(rows: slice) -> np.ndarray:
-        return np.stack([np.bincount(bins[rows], counts[rows], len(edges) + 1) for counts in (abnormal, normal)])
+    def histogram(*classes: _Runs) -> np.ndarray:
+        return np.stack([np.bincount(bins[runs.ranks], runs.frames, len(edges) + 1) for runs in classes])
 
-    whole = histogram(slice(None))
-    starts = np.searchsorted(video, np.arange(len(videos) + 1))
-    without = [_average_precision(whole - histogram(slice(*starts[row : row + 2]))) for row in range(len(videos))]
+    whole = np.stack([np.bincount(bins, counts) for counts in at_rank])
+    without = [_average_precision(whole - own) for own in map(histogram, abnormal, normal, strict=True)]
     return Jackknife(value, (np.array(without) + (value - _average_precision(whole))).clip(0, 1))
 
 
-def _ranked_frames(videos: Sequence[LabelledFrames]) -> tuple[np.ndarray, ...]:
-    """Return each run of equal frames: its video, the rank of its score, and its abnormal and normal frames."""
-    labels, scores = (np.concatenate([getattr(each, name) for each in videos]) for name in ("labels", "scores"))
-    video = np.repeat(np.arange(len(videos)), [len(each.labels) for each in videos])
-    changes = (labels[1:] != labels[:-1]) | (scores[1:] != scores[:-1]) | (video[1:] != video[:-1])
-    starts = np.flatnonzero(np.append(True, changes))
-    frames = np.diff(starts, append=len(labels)).astype(np.float64)
-    rank = np.unique(scores[starts], return_inverse=True)[1]
-    return video[starts], rank, frames * (labels[starts] == 1), frames * (labels[starts] == 0)
+def _rank_frames(videos: Sequence[LabelledFrames]) -> tuple[list[_Runs], list[_Runs], np.ndarray]:
+    """Return each video's abnormal runs, its normal ones in ascending order, and all frames at each rank (2, ranks).
+
+    Neither metric depends on the order of the normal frames between two abnormal scores, so those share a rank. That
+    saves sorting all frames together.
+    """
+    levels = np.unique(np.concatenate([each.scores[each.labels == 1] for each in videos]))
+
+    def ranked(scores: np.ndarray, frames: np.ndarray) -> _Runs:
+        position = np.searchsorted(levels, scores)
+        return _Runs(2 * position + (levels.take(position, mode="clip") == scores), frames)
+
+    abnormal = [ranked(*_abnormal_runs(each)) for each in videos]
+    normal = [ranked(*np.unique(each.scores[each.labels == 0], return_counts=True)) for each in videos]
+    at_rank = np.zeros((2, 2 * len(levels) + 1), np.int64)
+    for counts, of_class in zip(at_rank, (abnormal, normal), strict=True):
+        for runs in of_class:
+            np.add.at(counts, runs.ranks, runs.frames)
+    return abnormal, normal, at_rank
+
+
+def _abnormal_runs(video: LabelledFrames) -> tuple[np.ndarray, np.ndarray]:
+    """Return the score and the length of each run of consecutive abnormal frames with one score."""
+    frames = np.flatnonzero(video.labels == 1)
+    scores = video.scores[frames]
+    is_start = np.ones(len(frames), bool)
+    is_start[1:] = (scores[1:] != scores[:-1]) | (np.diff(frames) > 1)
+    return scores[is_start], np.diff(np.flatnonzero(is_start), append=len(frames))
+
+
+def _ordered_pairs(abnormal: _Runs, normal: _Runs) -> float:
+    """Count the pairs of frames in which the abnormal one has the higher score. A tie counts half."""
+    below = np.append(0, normal.frames.cumsum())
+    lower, lower_or_equal = (below[np.searchsorted(normal.ranks, abnormal.ranks, side)] for side in ("left", "right"))
+    return float((abnormal.frames * (lower + lower_or_equal)).sum() / 2)
 
 
 def _below(counts: np.ndarray) -> np.ndarray:
