@@ -11,7 +11,8 @@ from features.store.arrays.specs import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 
 LABELS, CURVES, VIDEO_OFFSETS = "labels", "curves", "video_offsets"
-_BLOCK_FRAMES = 1 << 16  # read at a time
+_CHUNK_FRAMES = 4096
+_BLOCK_SCORES = 1 << 20  # read at a time
 
 
 @dataclass(frozen=True)
@@ -31,11 +32,11 @@ def write_curves(
     A system's curve is NaN for the videos that it did not score. Curves are float64 if float32 would flatten one.
     """
     dtype = "float64" if any(map(_needs_float64, systems)) else "float32"
-    out.add(ArraySpec(LABELS, "int8", (), 4096, ("frame",)))
+    out.add(ArraySpec(LABELS, "int8", (), _CHUNK_FRAMES, ("frame",)))
     if systems:
         names = tuple(system.name for system in systems)
         # Each edit of a model writes all curves again. Level 5 takes four times as long, and saves a few per cent.
-        out.add(ArraySpec(CURVES, dtype, (len(systems),), 4096, ("frame", "system"), columns=names, level=2))
+        out.add(ArraySpec(CURVES, dtype, (len(systems),), _CHUNK_FRAMES, ("frame", "system"), columns=names, level=2))
     out.add(ArraySpec(VIDEO_OFFSETS, "int64", (), 4096, ("video",)))
     for video, count in frames.items():
         video_labels = labels[video]
@@ -69,9 +70,11 @@ def read_curves(evaluation: Artifact, systems: Sequence[str]) -> dict[str, Score
 def _read_columns(evaluation: Artifact, systems: Sequence[str]) -> dict[str, np.ndarray]:
     """Read the scores (frames,) of these systems in blocks, because those of all systems may take gigabytes."""
     stored = evaluation[CURVES]
-    columns = [evaluation.meta["statistics"]["systems"].index(name) for name in systems]
+    names = evaluation.meta["statistics"]["systems"]
+    columns = [names.index(name) for name in systems]
     curves = np.empty((len(columns), len(stored)), stored.dtype)
-    for start in range(0, len(stored), _BLOCK_FRAMES):
-        block = slice(start, start + _BLOCK_FRAMES)
+    step = _CHUNK_FRAMES * max(1, _BLOCK_SCORES // (_CHUNK_FRAMES * len(names)))
+    for start in range(0, len(stored), step):
+        block = slice(start, start + step)
         curves[:, block] = np.asarray(stored[block])[:, columns].T
     return dict(zip(systems, curves, strict=True))

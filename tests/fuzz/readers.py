@@ -42,6 +42,7 @@ from features.models.lbrspr.pretrained.networks import read_state_dicts
 from features.models.stgnf.weights import read_checkpoint
 from features.recipe import Context, Weights
 from features.registry import find, names
+from features.report.results.quoted import read_quoted
 from features.video.image_folders.image_rate import stated_rate
 from features.video.reading import make_index
 from tests.datasets import layouts, posed_layouts, weak_layouts
@@ -60,6 +61,7 @@ from tests.video.numbered import write_video
 PED2 = (240, 360)
 # Maximum number of masks read per video. In a run, their count is first checked against the frame count.
 FRAMES = 1000
+QUOTED = "model,cite,dataset,protocol,micro_auc,ap\nA,doe24,avenue,,84.3,\nB,,ucsdped2,aivad,97.5%,60\n"
 
 
 @dataclass(frozen=True)
@@ -422,6 +424,7 @@ OTHERS: dict[str, Reader] = {
     "began": _file("c.mp4", lambda path: mp4(path, SINCE_1904, 600), read_start_time),
     "frames/json": _file("n.json", lambda path: path.write_text('{"a": 30, "b": 20}'), read_frame_counts),
     "frames/text": _file("n.txt", lambda path: path.write_text("a 30\nb 20\n"), read_frame_counts),
+    "quoted": _file("papers.csv", lambda path: path.write_text(QUOTED), read_quoted),
     "config": _file("config.yaml", _config, load_config),
     "boxes": _file("boxes.npz", _boxes, read_clip_boxes),
     "boxes/rows": _file("b.npy", lambda path: save_boxes(path, [frame_boxes(n) for n in (1, 3, 0, 2)]), read_box_file),

@@ -39,6 +39,7 @@ class Idea:
         return GAIN * video.frames
 """
 OWN = {"name": "idea.py:Idea", "label": "idea"}
+CLIPS = {"clips": {"backend": "import", "provenance": "random"}}
 CUBES = {"flow": "dis", "boxes": {"motion": "gradient"}, "cubes": "lbrspr"}
 
 
@@ -106,7 +107,7 @@ def test_bold_type_and_the_best_baseline_stay_within_a_label_set(add, runs):
     add(label="second", labels=LONGER)
     table = re.sub(r"\\textsuperscript\{.*?\}", "", runs("--latex", "--wide"))
     assert r"first & \textbf{100.00} & -- " in table and r"second & -- & \textbf{66.67} " in table
-    assert "Best baseline & 50.00 & 40.00 " in table
+    assert r"Best baseline & \hphantom{0}50.00 & 40.00 " in table
 
 
 @pytest.mark.integration
@@ -192,6 +193,14 @@ def test_the_settings_of_a_preset_are_marked_only_where_the_user_departs_from_th
     assert footnotes(runs("--latex", "--wide"), "lbrspr") == [set()] * 3
     add("ucsdped2", model={"name": "lbrspr", "w_raw": 0.7}, features=CUBES)
     assert footnotes(runs("--latex", "--wide"), "lbrspr")[3] == {r"model: lbrspr, w\_raw=0.7"}
+
+
+def test_a_sample_size_that_is_fitted_to_a_small_dataset_is_not_marked(add, runs):
+    for dataset, options in (("a", {}), ("b", {"fit_sample_size": True})):
+        add(dataset, model={"name": "arnet", **options}, features=CLIPS)
+    assert footnotes(runs("--latex", "--wide"), "arnet") == [set(), set()]
+    add("c", model={"name": "arnet", "sample_size": 4}, features=CLIPS)
+    assert footnotes(runs("--latex", "--wide"), "arnet")[2] == {r"model: arnet, sample\_size=4"}
 
 
 def test_compare_finds_models_on_one_dataset(add, runs):
