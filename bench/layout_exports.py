@@ -171,7 +171,7 @@ def compare_with_script(kind: str, layout: str, plain: Callable[[Library, Path],
     config = load_config(Path(f"{layout}.yaml"))
     ours = partial(export_for_cube_trainer, library, config, kind, layout=layout)
     times = [(cpu_seconds(ours), cpu_seconds(partial(plain, library))) for _ in range(REPEATS)]
-    seconds, plain_seconds = np.min(times, axis=0)
+    seconds, plain_seconds = np.min(times, axis=0).tolist()
     row = {"kind": kind, "layout": layout, "seconds": round(seconds, 3), "plain_seconds": round(plain_seconds, 3)}
     return row | {"ratio": round(seconds / plain_seconds, 2)}
 
@@ -197,7 +197,7 @@ def measure() -> dict[str, Any]:
     configs = {name: {"dataset": "folder", "report": "table"} | each for name, each in write_inputs().items()}
     for layout, settings in configs.items():
         Path(f"{layout}.yaml").write_text(json.dumps(settings | {"models": []}))
-        assert not features.run(f"{layout}.yaml", cores=1).failed
+        assert not features.run(f"{layout}.yaml", cores=2).failed
     cases = [("frames", "lbrspr", plain_frames), ("cubes", "lbrspr", plain_lbrspr), ("cubes", "hf2vad", plain_hf2vad)]
     return {
         "scripts": [compare_with_script(*case) for case in cases],

@@ -171,7 +171,8 @@ def measure_entry(project: Path, entry: dict[str, Any]) -> dict[str, Any]:
         "export": first["jobs"]["export"],
         "second_seed": {"cpu_seconds": second["cpu_seconds"], "train": second["jobs"]["train"]},
         "wait_seconds": round(wait_seconds, 2),
-        "disk": round(1 + TRAININGS * own_bytes / shared_bytes, 3),
+        "own_mb": round(own_bytes / 1e6, 1),
+        "shared_mb": round(shared_bytes / 1e6),
     }
 
 
@@ -216,9 +217,12 @@ def main() -> None:
 
     many_videos, many_channels = results.values()
     per_video, _, per_crop = (many_channels[name]["export"]["cpu_seconds"] for name in entries)
+    # A training's own files grow with the videos alone, so this is for a dataset with many videos and many channels.
+    own_mb = max(many_videos[name]["own_mb"] for name in entries)
+    shared_mb = many_channels["repository"]["shared_mb"] * many_videos["videos"] / many_channels["videos"]
     targets = {
         "wait_seconds": max(many_videos[name]["wait_seconds"] for name in entries),
-        "disk": max(many_channels[name]["disk"] for name in entries),
+        "disk": round(1 + TRAININGS * own_mb / shared_mb, 3),
         "file_per_crop": round(per_crop / per_video, 2),
         "two_cores": two_cores,
     }

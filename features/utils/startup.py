@@ -48,3 +48,15 @@ def rare_collections() -> Iterator[None]:
         yield
     finally:
         gc.set_threshold(*thresholds)
+
+
+@contextmanager
+def gc_disabled() -> Iterator[None]:
+    """Disable Python's garbage collector, which would repeatedly scan a plan's millions of objects for nothing."""
+    enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if enabled:
+            gc.enable()

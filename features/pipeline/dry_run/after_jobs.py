@@ -12,8 +12,9 @@ from features.pipeline.dry_run.reasons import find_reasons
 from features.pipeline.dry_run.summary import cost_notes, format_table_and_reasons
 from features.pipeline.dry_run.table import Row, forecast_rows
 from features.pipeline.estimates.sizes import free_bytes
-from features.pipeline.planning.planner import PlanDraft, gc_disabled
+from features.pipeline.planning.planner import PlanDraft
 from features.pipeline.state.plan import Plan
+from features.utils.startup import gc_disabled
 
 # Rule -> the IDs of its batches that have a job.
 Scheduled = dict[str, set[str]]

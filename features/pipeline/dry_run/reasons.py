@@ -10,9 +10,9 @@ from features.pipeline.dry_run.of_evaluation import EVALUATION, evaluation_cause
 from features.pipeline.dry_run.of_features import feature_reason
 from features.pipeline.dry_run.of_models import model_reason
 from features.pipeline.estimates.models import has_model
-from features.pipeline.planning.planner import gc_disabled
 from features.pipeline.state.evaluation.key import stored_evaluation
 from features.pipeline.state.run import Run
+from features.utils.startup import gc_disabled
 
 
 @gc_disabled()

@@ -6,9 +6,9 @@ from functools import cached_property
 from typing import Any
 
 from features.config.stages import ModelStage
+from features.datasets.base import Dataset
 from features.datasets.limit import limited_videos
 from features.errors import DatasetError, NotStored
-from features.pipeline.planning.run_loader import open_dataset
 from features.pipeline.state.dataset.ground_truth import video_metadata_json
 from features.pipeline.state.run import Run
 from features.store.artifact import Artifact
@@ -47,9 +47,8 @@ class RunLibrary(Library):
         return DatasetMetadata(self._run.called, json.loads(video_metadata_json(self._run)))
 
 
-def require_planned_videos(run: Run, stage: ModelStage) -> None:
+def require_planned_videos(run: Run, stage: ModelStage, dataset: Dataset) -> None:
     """Raise DatasetError if a video's split or labels differ from those in the key: exports list the dataset anew."""
-    dataset = open_dataset(run.config)
     listed = {video.id: video for video in limited_videos(dataset, run.config.limit)}
     for row in run.trained_on(stage).used:
         name = run.videos[row].id
