@@ -25,15 +25,19 @@ def pool_to_cells(values: np.ndarray, grid: Grid) -> np.ndarray:
 
 
 def largest_mean_bound(values: np.ndarray, grid: Grid) -> float:
-    """Return a cheap lower bound of `pool_to_cells(values, grid).max()` for non-negative values (height, width).
+    """Return a cheap lower bound of `pool_to_cells(values, grid).max()` for uint8 values (height, width).
 
-    It counts only the whole pixels of the cell that holds the largest value.
+    It counts only the whole pixels of each cell, from a summed-area table.
     """
-    inside = []
-    for pixel, side, cells in zip(np.unravel_index(values.argmax(), values.shape), values.shape, grid, strict=True):
-        cell = int(pixel) * cells // side
-        inside.append(slice(-(-cell * side // cells), (cell + 1) * side // cells))
-    return float(values[tuple(inside)].sum()) * grid[0] * grid[1] / values.size
+    import cv2
+
+    sums = cv2.integral(values)  # int32: if it wraps around, its differences are still right
+    for side, cells in zip(values.shape, grid, strict=True):
+        edges = np.arange(cells + 1) * side
+        starts = -(-edges[:-1] // cells)
+        stops = np.maximum(edges[1:] // cells, starts)
+        sums = (sums[stops] - sums[starts]).T
+    return float(sums.max()) * grid[0] * grid[1] / values.size
 
 
 def upsample_cells(cells: np.ndarray, height: int, width: int) -> np.ndarray:

@@ -165,10 +165,19 @@ def _fit_fold(footage: CameraFootage, spans: Sequence[Span], cues: Sequence[str]
     seconds = traffic = 0.0
     for stretch in (stretch for span in spans for stretch in footage.stretches(span)):
         for blocks in _bounded_parts(stretch):
-            statistics = _merge(statistics, {name: cue_class(name).learn(blocks, normal) for name in cues})
+            learned = {name: cue_class(name).learn(blocks, normal) for name in cues}
+            statistics = _merge(statistics, learned)
             seconds += sum(block.frames / block.fps for block in blocks)
-            traffic += find_traffic(blocks).seconds if "motion" in footage.kinds else 0.0
+            if "motion" in footage.kinds:
+                traffic += _traffic_seconds(blocks, learned)
     return _Fold(statistics, seconds, traffic)
+
+
+def _traffic_seconds(blocks: Sequence[Block], learned: CameraStatistics) -> float:
+    """Return the seconds of traffic in blocks. Finding it is most of the training, and the speed cue has done that."""
+    if "speed" in learned:
+        return float(learned["speed"]["moving"][0])
+    return find_traffic(blocks).seconds
 
 
 def _bounded_parts(blocks: Iterable[Block]) -> Iterator[list[Block]]:

@@ -10,6 +10,8 @@ import numpy as np
 
 # A caller usually holds one block while the next is filled.
 MAX_POOLED_BLOCKS = 2
+# glibc adapts its thresholds only to blocks of up to 32 MiB.
+_THRESHOLD_BYTES = 16 << 20
 
 _forks = 0
 
@@ -20,6 +22,15 @@ def _count_fork() -> None:
 
 
 os.register_at_fork(before=_count_fork)
+
+
+def keep_freed_memory() -> None:
+    """Stop glibc from returning a few megabytes to the system after each frame, only to have them cleared again.
+
+    It keeps up to twice the largest block that was freed; see `M_MMAP_THRESHOLD` in mallopt(3). So this frees a large
+    one, without touching it. Setting the threshold instead would stop it from growing further.
+    """
+    np.empty(_THRESHOLD_BYTES, np.uint8)
 
 
 class SharedMemory:

@@ -25,14 +25,18 @@ def box_downscale(frame: np.ndarray, factor: int) -> np.ndarray:
 
 
 def _downscale_strip(strip: np.ndarray, factor: int) -> np.ndarray:
-    values = strip.astype(np.uint16, order="C")
-    columns = values[::factor] + values[1::factor]
-    for row in range(2, factor):
-        columns += values[row::factor]
+    columns = strip[::factor].astype(np.uint16, order="C")
+    for row in range(1, factor):
+        columns += strip[row::factor]
+
     # Summing at every pixel and then picking is faster than strided sums, which NumPy does not vectorise.
-    sums = columns.copy()
     flat = columns.reshape(-1)
-    for shift in range(3, 3 * factor, 3):
-        sums.reshape(-1)[:-shift] += flat[shift:]
-    picked = cv2.resize(sums, (sums.shape[1] // factor, len(sums)), interpolation=cv2.INTER_NEAREST)
-    return np.asarray(cv2.convertScaleAbs(picked, alpha=1 / factor**2))
+    sums = flat[:-3] + flat[3:]
+    for shift in range(6, 3 * factor, 3):
+        sums[: 3 - shift] += flat[shift:]
+
+    # One 64-bit copy picks a pixel's three sums. The fourth value that comes with them is dropped as alpha.
+    height, width = len(columns), columns.shape[1] // factor
+    picked = np.ndarray(height * width, np.uint64, sums, strides=(3 * factor * sums.itemsize,)).copy()
+    means = cv2.convertScaleAbs(picked.view(np.uint16).reshape(height, width, 4), alpha=1 / factor**2)
+    return np.asarray(cv2.cvtColor(means, cv2.COLOR_RGBA2RGB))
