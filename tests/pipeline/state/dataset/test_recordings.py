@@ -16,6 +16,7 @@ from features.pipeline.planning.planner import make_plan
 from features.pipeline.state.dataset.sources import recording_index
 from features.utils.run_lengths import decode_runs, encode_runs
 from features.video.index import VideoIndex
+from tests.datasets.formats.box_files import save_boxes
 from tests.support.lab import do_all, planned
 
 SEGMENTS = {"backend": "import", "layout": "segments"}
@@ -53,6 +54,43 @@ def test_forecast_follows_the_files_and_not_the_frames(tmp_path):
     short, long, wide = forecast(1000, 4), forecast(1_000_000, 4), forecast(1000, 4096)
     assert short == long and all(np.greater(wide, short))
     assert wide[2] == pytest.approx(4 * 32 * 4096 * 4, rel=0.01)
+
+
+def project_with_boxes(folder, frames, source):
+    """Return the config of `project`'s test videos, which imports one box per frame. Its x1 is its row in the file."""
+    boxes = np.float32([[row % 200, 5, 210, 60] for row in range(2 * frames)])
+    if source == "npy":
+        save_boxes(folder / "bboxes_test.npy", list(boxes[:, None]))
+        changes = {"published": {"boxes": folder / "bboxes_test.npy"}}
+        entry = {"backend": "import"}
+    else:
+        clips = {"Abuse002_x264": boxes[:frames], "Normal_Videos_002_x264": boxes[frames:]}
+        offsets = {f"{clip}_offsets": np.arange(frames + 1) for clip in clips}
+        np.savez(folder / "boxes.npz", **{f"{clip}_boxes": rows for clip, rows in clips.items()}, **offsets)
+        changes = {"weights": [folder]}
+        entry = {"backend": "import", "files": "boxes.npz"}
+    config = project(folder, frames, features={"clips": SEGMENTS, "boxes": entry}, **changes)
+    for file in (folder / "data" / "clips").glob("*001_x264.npy"):  # the training videos' lengths are unknown
+        file.unlink()
+    return config
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("source", ["npy", "npz"])
+def test_boxes_are_imported_without_videos(tmp_path, source):
+    do_all(make_plan(project_with_boxes(tmp_path, 100, source), cores=1))
+    for video, first in (("Abuse002_x264", 0), ("Normal_Videos_002_x264", 100)):
+        with features.open(tmp_path / "store").read("ucf_crime", f"test/{video}", "boxes") as stored:
+            table = stored.table("boxes")
+        assert table.values[:, :4].tolist() == [[first + frame, 5, 210, 60] for frame in range(100)]
+        assert table.frame_offsets.tolist() == [*range(101)]
+
+
+@pytest.mark.parametrize("source", ["npy", "npz"])
+def test_forecast_of_imported_boxes_follows_the_frames(tmp_path, source):
+    run = inspect_run(project_with_boxes(tmp_path, 5000, source))
+    per_frame = Forecast(run, MeasuredRates([])).seconds("boxes").sum() / 10_000
+    assert 0.00005 < per_frame < 0.0003  # `bench.import_boxes` measures about 0.1 ms
 
 
 @pytest.mark.integration
