@@ -90,7 +90,7 @@ def test_boxes_are_imported_without_videos(tmp_path, source):
 def test_forecast_of_imported_boxes_follows_the_frames(tmp_path, source):
     run = inspect_run(project_with_boxes(tmp_path, 5000, source))
     per_frame = Forecast(run, MeasuredRates([])).seconds("boxes").sum() / 10_000
-    assert 0.00005 < per_frame < 0.0003  # `bench.import_boxes` measures about 0.1 ms
+    assert 0.00005 < per_frame < 0.0003  # `bench.import_boxes` measures about 0.2 ms, with the plan
 
 
 @pytest.mark.integration
