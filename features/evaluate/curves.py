@@ -1,6 +1,7 @@
 """Per-frame labels and scores, stored in an `evaluation` artifact for plotting."""
 
-from collections.abc import Mapping, Sequence
+import tempfile
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 import numpy as np
@@ -56,8 +57,37 @@ def _needs_float64(system: System) -> bool:
 
 def read_curves(evaluation: Artifact, systems: Sequence[str]) -> dict[str, ScoreCurves]:
     """Read the labels and the scores of `systems`, by video ID."""
-    offsets, labels = np.asarray(evaluation[VIDEO_OFFSETS][:]), np.asarray(evaluation[LABELS][:])
-    curves = _read_columns(evaluation, systems) if systems else {}
+    curves = {}
+    if systems:
+        stored = evaluation[CURVES]
+        columns = np.empty((len(systems), len(stored)), stored.dtype)
+        for start, block in _read_blocks(evaluation, systems):
+            columns[:, start : start + block.shape[1]] = block
+        curves = dict(zip(systems, columns, strict=True))
+    return _by_video(evaluation, np.asarray(evaluation[LABELS][:]), curves)
+
+
+def read_curves_in_turn(evaluation: Artifact, systems: Sequence[str]) -> Iterator[dict[str, ScoreCurves]]:
+    """Yield what `read_curves` gives for each system alone, and hold only one in memory.
+
+    A stored chunk has all systems, and reading it for each would take quadratic time. So they pass through a file.
+    """
+    stored, labels = evaluation[CURVES], np.asarray(evaluation[LABELS][:])
+    dtype = np.dtype(stored.dtype)
+    with tempfile.TemporaryFile() as file:
+        for start, block in _read_blocks(evaluation, systems):
+            for number, scores in enumerate(block):
+                file.seek((number * len(stored) + start) * dtype.itemsize)
+                file.write(scores.tobytes())
+
+        file.seek(0)
+        for system in systems:
+            curve = np.frombuffer(file.read(len(stored) * dtype.itemsize), dtype)
+            yield _by_video(evaluation, labels, {system: curve})
+
+
+def _by_video(evaluation: Artifact, labels: np.ndarray, curves: Mapping[str, np.ndarray]) -> dict[str, ScoreCurves]:
+    offsets = np.asarray(evaluation[VIDEO_OFFSETS][:])
     by_video = {}
     for row, video in enumerate(evaluation.meta["names"]):
         part = slice(int(offsets[row]), int(offsets[row + 1]))
@@ -67,14 +97,11 @@ def read_curves(evaluation: Artifact, systems: Sequence[str]) -> dict[str, Score
     return by_video
 
 
-def _read_columns(evaluation: Artifact, systems: Sequence[str]) -> dict[str, np.ndarray]:
-    """Read the scores (frames,) of these systems in blocks, because those of all systems may take gigabytes."""
+def _read_blocks(evaluation: Artifact, systems: Sequence[str]) -> Iterator[tuple[int, np.ndarray]]:
+    """Yield each block's first frame and its scores (systems, frames). Those of all systems may take gigabytes."""
     stored = evaluation[CURVES]
     names = evaluation.meta["statistics"]["systems"]
     columns = [names.index(name) for name in systems]
-    curves = np.empty((len(columns), len(stored)), stored.dtype)
     step = _CHUNK_FRAMES * max(1, _BLOCK_SCORES // (_CHUNK_FRAMES * len(names)))
     for start in range(0, len(stored), step):
-        block = slice(start, start + step)
-        curves[:, block] = np.asarray(stored[block])[:, columns].T
-    return dict(zip(systems, curves, strict=True))
+        yield start, np.asarray(stored[start : start + step])[:, columns].T

@@ -2,10 +2,9 @@
 
 import hashlib
 from collections.abc import Mapping, Sequence
-from itertools import batched
 
 from features.evaluate.caveats import ALREADY_SMOOTHED
-from features.evaluate.curves import ScoreCurves, read_curves
+from features.evaluate.curves import ScoreCurves, read_curves, read_curves_in_turn
 from features.evaluate.evaluation import ResultRow
 from features.evaluate.metrics.frame_level import LabelledFrames
 from features.evaluate.metrics.intervals import Jackknifed, ProtocolIntervals
@@ -17,8 +16,6 @@ from features.store.library import Library
 
 PAIRED_METRICS = ("micro_auc", "ap", "auc_abnormal")
 TOLERANCE = 5e-5  # between a stored metric and that of the stored scores, which are rounded to float32
-# Each read decompresses the curves of all systems. Keeping them all would take 5 MB per system on UCF-Crime.
-SYSTEMS_PER_READ = 8
 
 
 def labels_digest(library: Library, run: StoredRun) -> str:
@@ -41,19 +38,12 @@ def jackknife_seeds(library: Library, entries: Sequence[RunEntry], metric: Metri
     seeds: dict[str, list[ResultRow]] = {}
     for entry in entries:
         seeds.setdefault(entry.run.evaluation, []).extend(entry.family.members)
-    results: dict[str, dict[str, Jackknifed]] = {key: {} for key in seeds}
+    results = {}
     for key, rows in seeds.items():
-        for batch in batched(rows, SYSTEMS_PER_READ, strict=False):
-            results[key] |= _jackknife_batch(library, key, batch, metric)
-    return [[results[entry.run.evaluation][seed.system] for seed in entry.family.members] for entry in entries]
-
-
-def _jackknife_batch(
-    library: Library, evaluation: str, rows: Sequence[ResultRow], metric: MetricColumn
-) -> dict[str, Jackknifed]:
-    with library.store.open("evaluation", evaluation) as artifact:
-        videos = read_curves(artifact, [row.system for row in rows])
-    return {row.system: _jackknife(videos, row, metric) for row in rows}
+        with library.store.open("evaluation", key) as artifact:
+            for row, videos in zip(rows, read_curves_in_turn(artifact, [row.system for row in rows]), strict=True):
+                results[key, row.system] = _jackknife(videos, row, metric)
+    return [[results[entry.run.evaluation, seed.system] for seed in entry.family.members] for entry in entries]
 
 
 def _jackknife(videos: Mapping[str, ScoreCurves], row: ResultRow, metric: MetricColumn) -> Jackknifed:
