@@ -16,8 +16,8 @@ if TYPE_CHECKING:
 
 FRAMES = 5
 IMAGE_WIDTH = 400  # pixels, which is 300 dpi if the figure spans a page
-# The layout, in CSS pixels.
-WIDTH, LEFT, GAP, TITLE, LEADERS, CURVE, AXIS = 700, 56, 6, 26, 18, 110, 44
+# The layout, in CSS pixels. Three strips fit a paper's page.
+WIDTH, LEFT, GAP, TITLE, LEADERS, CURVE, AXIS = 604, 56, 6, 22, 14, 70, 40
 TILE = (WIDTH - LEFT - (FRAMES - 1) * GAP) / FRAMES
 ANOMALY_SHADE, ANOMALY_INK = "#fbdcc8", "#d55e00"
 SHADES = {1: ("ground truth: abnormal", ANOMALY_SHADE), UNKNOWN_LABEL: ("not labelled", "#e8eaed")}
