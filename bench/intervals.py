@@ -28,6 +28,7 @@ from features.evaluate.protocols import find_protocols
 SEEDS, CLIP_FRAMES = 5, 16
 TRIALS, TRAINED_SEEDS, SEED_COUNTS = 1000, 18, (1, 2, 3, 5)
 SIZES = 6, 12, 48, 199
+RIVALS, RIVAL_VIDEOS = 4, 24
 GRID_SIZES, GRID_VIDEOS, GRID_FRAMES, GRID_ROUNDS = (20, 200), 12, 160, 3
 Size = int | tuple[int, int]  # of a test set: videos of any kind, or abnormal and normal ones
 
@@ -54,6 +55,7 @@ def main() -> None:
             for name, (model, rival, sizes) in pools.items()
         },
         "false_verdicts": {"AR-Net": false_verdicts(seeds), "simulated": false_verdicts(simulated_seeds())},
+        "false_verdicts_over_rivals": false_verdicts_over_rivals(),
         "added_time": added_time(),
         "grid_time": {f"{count} seeds": grid_time(count) for count in (1, SEEDS)},
     }
@@ -185,6 +187,25 @@ def false_verdicts(seeds: Sequence[Videos]) -> dict[int, float]:
         return not low <= 0 <= high
 
     return {count: float(np.mean([is_significant(count) for _ in range(TRIALS)])) for count in SEED_COUNTS}
+
+
+def false_verdicts_over_rivals() -> dict[str, float]:
+    """Return how often any of several equal rivals differs significantly, without and with Holm's correction.
+
+    Each has one seed, and its own errors on each video, so no rival is better on the population of videos.
+    """
+    rng = np.random.default_rng(0)
+    labels = [np.repeat(np.array([0, number % 2], np.int8), (20, 10)) for number in range(RIVAL_VIDEOS)]
+    rivals = [[str(number)] for number in range(RIVALS)]
+    verdicts = []
+    for _ in range(TRIALS):
+        intervals = ProtocolIntervals("micro_auc")
+        for (name,) in (["ours"], *rivals):
+            intervals.add(name, [LabelledFrames(row, rng.normal(1.5 * row + rng.normal(0, 0.5))) for row in labels])
+        leads = intervals.of(["ours"], rivals).leads.values()
+        uncorrected = any(not low <= 0 <= high for low, high in leads)
+        verdicts.append([uncorrected, bool(intervals.significant(["ours"], rivals))])
+    return dict(zip(("uncorrected", "holm"), np.mean(verdicts, axis=0).tolist(), strict=True))
 
 
 def simulated_seeds() -> list[Videos]:
