@@ -29,6 +29,7 @@ COMMANDS = [
     *("false_alarms shanghaitech", "false_alarms avenue", "quiet_cameras", "large_store", "tvl1"),
     "lbrspr_branches ped2",
     "import_boxes",
+    "leads",
     *("unusual ped2", "unusual shanghaitech", "unusual skeletons", "unusual plaza", "unusual plaza --no-networks"),
 ]
 
