@@ -8,6 +8,7 @@ import numpy as np
 from features.pipeline.state.evaluation.caveats import untrained_features
 from features.pipeline.state.evaluation.key import evaluation_key, resolve_evaluation, select_evaluated_videos
 from features.pipeline.state.receipts import Receipt
+from features.pipeline.state.report_outputs import share_reports
 from features.pipeline.state.run import Run, VideoSelection
 from features.report.data import WorkStats
 from features.report.results.caveats.shared import UNTRAINED_ROW
@@ -41,6 +42,7 @@ def record_reuse(run: Run) -> list[WorkStats]:
     paragraphs = file.read_text(encoding="utf-8").removesuffix("\n").split("\n\n")
     updated = [table if tuple(text.partition("\n")[0].split()) == COLUMNS else text for text in paragraphs]
     write_text(file, "\n\n".join(updated) + "\n")
+    share_reports(run.config.work)
     return rows
 
 

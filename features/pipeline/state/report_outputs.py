@@ -3,7 +3,9 @@
 import hashlib
 import json
 import re
+import stat
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
 
@@ -44,6 +46,16 @@ def record_outputs(work: Path, digest: str, files: Iterable[Path], screen: Scree
     sizes = {file.relative_to(work).as_posix(): file.stat().st_size for file in files}
     record = {"report": digest, "sizes": sizes, "screen": screen and asdict(screen)}
     write_text(work / OUTPUT_LIST, json.dumps(record, indent=1))
+    share_reports(work)
+
+
+def share_reports(work: Path) -> None:
+    """Let a work folder's group write its reports. Snakemake replaces no output that its user cannot write."""
+    if work.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH) != stat.S_IWGRP:
+        return
+    for path in (work / "report.html", work / "summary.txt"):
+        with suppress(OSError):  # it is absent or a colleague's, or the file system has no permissions
+            path.chmod(stat.S_IMODE(path.stat().st_mode) | stat.S_IWGRP)
 
 
 def read_screen(work: Path) -> Screen | None:

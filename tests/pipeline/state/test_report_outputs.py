@@ -1,0 +1,14 @@
+"""The files of a work folder's report."""
+
+import pytest
+
+from features.pipeline.state.report_outputs import record_outputs
+
+
+@pytest.mark.parametrize(("folder_mode", "mode"), [(0o2770, 0o664), (0o755, 0o644), (0o1777, 0o644)])
+def test_only_a_group_that_shares_the_work_folder_can_replace_its_report(tmp_path, folder_mode, mode):
+    tmp_path.chmod(folder_mode)
+    (summary := tmp_path / "summary.txt").write_text("results")
+    summary.chmod(0o644)
+    record_outputs(tmp_path, "digest", [])
+    assert summary.stat().st_mode & 0o777 == mode
