@@ -72,7 +72,8 @@ def read_curves_in_turn(evaluation: Artifact, systems: Sequence[str]) -> Iterato
 
     A stored chunk has all systems, and reading it for each would take quadratic time. So they pass through a file.
     """
-    stored, labels = evaluation[CURVES], np.asarray(evaluation[LABELS][:])
+    stored = evaluation[CURVES]
+    labels = np.asarray(evaluation[LABELS][:])
     dtype = np.dtype(stored.dtype)
     with tempfile.TemporaryFile() as file:
         for start, block in _read_blocks(evaluation, systems):
