@@ -53,6 +53,11 @@ _REPAIRS: list[Replace | Environment] = [
     UNSAFE_LOADING,
     repair_clip_loader(CLIP_LOADER),
     Replace(
+        "Python 3.14 checks the help of each option, and rejects that of Hydra 1.3",
+        "src/train.py",
+        {"if __name__": "import argparse; argparse.ArgumentParser._check_help = lambda *_: None\nif __name__"},
+    ),
+    Replace(
         "Lightning 1.9 has dropped the old name of its loggers' class",
         ("src/train.py", "src/utils/instantiators.py"),
         {"import LightningLoggerBase": "import Logger as LightningLoggerBase"},
