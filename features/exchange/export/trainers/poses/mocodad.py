@@ -15,7 +15,7 @@ from features.exchange.export.trainers.poses.layout import (
     split_by_track,
     write_lists,
 )
-from features.exchange.export.trainers.repairs import ONE_LIGHTNING_PROCESS
+from features.exchange.export.trainers.repairs import ONE_LIGHTNING_PROCESS, fork_workers
 from features.exchange.export.trainers.steps import (
     SAVE_SCORES,
     SCORES_FILE,
@@ -62,13 +62,13 @@ def _config(name: str, stage: str) -> str:
 
 
 def _repairs(name: str) -> list[Replace | Environment]:
-    verbose = Replace("Torch 2.7 has dropped this argument", f"models/{name}.py", {", verbose=False": ""})
+    verbose = Replace("Torch 2.7 has dropped this argument", f"models/{name.lower()}.py", {", verbose=False": ""})
     in_order = Replace(
         "It reads the tracks in the file system's order, so one seed would give other scores on another disk",
         "utils/data.py",
         {"in folder_names:": "in sorted(folder_names):", "in csv_file_names:": "in sorted(csv_file_names):"},
     )
-    return [verbose, in_order, ONE_LIGHTNING_PROCESS]
+    return [verbose, in_order, fork_workers(f"train_{name}.py", f"eval_{name}.py"), ONE_LIGHTNING_PROCESS]
 
 
 def _longest_training_track(export: PoseExport) -> int:
@@ -150,7 +150,7 @@ MOCODAD_LAYOUT = PoseLayout(
             "aleflabo/MoCoDAD",
             "4eb672d310430ea9956ce10127ef49876f65483f",
             _mocodad_steps,
-            _repairs("mocodad"),
+            _repairs("MoCoDAD"),
             modules=(*USUAL_MODULES, "pytorch_lightning"),
         ),
         Repository(
@@ -158,7 +158,7 @@ MOCODAD_LAYOUT = PoseLayout(
             "guijiejie/DCMD-main",
             "481ec100553ec3c1b8cabcfd03b217673bfb2710",
             _dcmd_steps,
-            _repairs("dcmd"),
+            _repairs("DCMD"),
             modules=(*USUAL_MODULES, "pytorch_lightning"),
         ),
     ],
