@@ -35,7 +35,7 @@ def repair_clip_loader(file: str) -> Replace:
 
 def fork_workers(*programs: str) -> Replace:
     """Let the loaders' workers share the dataset that these programs hold in memory. One may import another."""
-    fork = "import multiprocessing; multiprocessing.set_start_method('fork', force=True)"
+    fork = 'import multiprocessing; multiprocessing.set_start_method("fork", force=True)'
     return Replace(
         "From Python 3.14 on, each worker of its loaders would need its own copy of the dataset, in every epoch",
         programs,
