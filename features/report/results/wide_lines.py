@@ -3,7 +3,13 @@
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from features.evaluate.caveats import IMPORTED_SCORES, departs_from_benchmark, is_trained_on_dataset, saw_test_labels
+from features.evaluate.caveats import (
+    IMPORTED_SCORES,
+    OPTIONS_FROM_TEST_LABELS,
+    departs_from_benchmark,
+    is_trained_on_dataset,
+    saw_test_labels,
+)
 from features.evaluate.metrics.class_map import CLASS_MAPS
 from features.report.results.class_maps import defect_notes
 from features.report.results.columns import LOCALISATION_METRICS, MetricColumn
@@ -152,7 +158,7 @@ def _model_results(rows: Sequence[Row]) -> dict[str, _Results]:
     by_label: dict[str, dict[Column, list[Row]]] = {}
     # Two configs may share a model. Their baselines, and so its lead, may differ.
     shown = ("model", "recipe", "options", "feature_options", "seeds", "caveat", "videos", *FRAME_METRICS, *CLASS_MAPS)
-    models = (row for row in rows if row["role"] == "model")
+    models = _with_shared_grid_caveat([row for row in rows if row["role"] == "model"])
     distinct = distinct_rows(models, lambda row: (group_of(row), *map(row.get, shown)))
     for row in distinct:
         by_label.setdefault(_label(row, distinct), {}).setdefault(group_of(row), []).append(row)
@@ -168,6 +174,17 @@ def _model_results(rows: Sequence[Row]) -> dict[str, _Results]:
                 name = f"{stem} #{version}"
             table[name] = cells
     return table
+
+
+def _with_shared_grid_caveat(rows: Sequence[Row]) -> list[Row]:
+    """Give the caveat of a grid's best model to its rows in other configs too, so that they merge into one line."""
+    best = {row["identity"] for row in rows if OPTIONS_FROM_TEST_LABELS in row["caveat"]}
+
+    def marked(row: Row) -> Row:
+        caveats = dict.fromkeys([OPTIONS_FROM_TEST_LABELS, *filter(None, row["caveat"].split("; "))])
+        return {**row, "caveat": "; ".join(caveats)}
+
+    return [marked(row) if row["identity"] in best else row for row in rows]
 
 
 def _label(row: Row, rows: Sequence[Row]) -> str:
