@@ -32,7 +32,7 @@ class Links:
     def add(self, shared: SharedFiles, paths: Sequence[Path | str]) -> None:
         """Make the files appear under these paths. A path that has its link already keeps it."""
         prefix = f"{shared.folder}{os.sep}"
-        for (name, signature), path in zip(shared.files.items(), map(os.fspath, paths), strict=True):
+        for (name, signature), path in zip(shared.files.items(), map(str, paths), strict=True):
             if path not in self._made:
                 self._make_folder(path.rpartition(os.sep)[0])
                 _link(source := prefix + name, path)
