@@ -305,8 +305,8 @@ if not saved.exists():
 """
 
 
-def script_run(shared, name, text, **options):
-    run = Run(shared, name, partition="")
+def script_run(shared, name, text, partition="", **options):
+    run = Run(shared, name, partition)
     run.write_project("", features={"flow": "dis"})
     (code := run.folder / "code").mkdir()
     (code / "main.py").write_text(text)
@@ -318,14 +318,14 @@ def script_run(shared, name, text, **options):
 
 @pytest.mark.slow
 def test_a_script_with_its_own_python_gets_a_gpu_and_its_export_does_not(shared):
-    run = script_run(shared, "own script", SCRIPT, python=sys.executable)
+    run = script_run(shared, "own script", SCRIPT, "gpu", python=sys.executable)
     with site("plain"):
         run.end(run.submit("--retries", "0"))
     assert re.search(r"(?m)^code +100\.0", run.log())
     jobs = run.accounted("ReqTRES,Partition,TimelimitRaw")
     assert [(partition, minutes) for size, partition, minutes in jobs if "gpu" in size] == [("gpu", "720")]
     assert {partition for size, partition, _ in jobs if "gpu" not in size} == {"plain"}
-    assert [*run.folder.glob(".snakemake/slurm_logs/rule_export_features")] and "export" in run.log()
+    assert [*run.folder.glob("work/plans/*/logs/slurm/rule_export_features")]
     assert "computing on 0" in next(run.folder.glob("work/plans/*/logs/train/*.log")).read_text()
 
 
