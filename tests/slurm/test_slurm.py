@@ -325,7 +325,7 @@ def test_a_script_with_its_own_python_gets_a_gpu_and_its_export_does_not(shared)
     jobs = run.accounted("ReqTRES,Partition,TimelimitRaw")
     assert [(partition, minutes) for size, partition, minutes in jobs if "gpu" in size] == [("gpu", "720")]
     assert {partition for size, partition, _ in jobs if "gpu" not in size} == {"plain"}
-    assert [*run.folder.glob("work/plans/*/logs/slurm/rule_export_features")]
+    assert "slurm/rule_export_features" in run.log()
     assert "computing on 0" in next(run.folder.glob("work/plans/*/logs/train/*.log")).read_text()
 
 
