@@ -9,7 +9,8 @@ from features.store.store import Store
 
 
 def test_chosen_curves_are_read_across_blocks(tmp_path, monkeypatch):
-    monkeypatch.setattr(curves, "_BLOCK_FRAMES", 5)
+    monkeypatch.setattr(curves, "_CHUNK_FRAMES", 5)
+    monkeypatch.setattr(curves, "_BLOCK_SCORES", 5)
     frames = {"a": 7, "b": 11}
     rng = np.random.default_rng(0)
     scores = {name: {video: rng.random(count, np.float32) for video, count in frames.items()} for name in "xyz"}

@@ -20,14 +20,14 @@ def test_each_frame_gets_its_own_cubes(tmp_path, monkeypatch):
     monkeypatch.setattr(cube_files, "FRAMES_PER_BLOCK", 2)
     expected = [[], [0, 1], [], [], [2], [3, 4, 5], [6], [], [7]]
     shapes = {"cubes": (5, 4, 4, 3), "flow_cubes": (5, 2, 4, 4), "boxes": (7,)}
-    arrays = {name: np.stack([np.full(shape, row) for row in range(8)]) for name, shape in shapes.items()}
+    arrays = {name: np.stack([np.full(shape, row, np.uint8) for row in range(8)]) for name, shape in shapes.items()}
     arrays[OFFSETS] = np.cumsum([0, *map(len, expected)])
 
     store = Store(tmp_path, create=True)
     with store.create("cubes", "c" * 64, recipe=FramesRecipe(), inputs={}) as out:
         out.note(flow_grid={"x": 1, "y": 1})
         for name, values in arrays.items():
-            out.add(ArraySpec(name, "int64", values.shape[1:], 3))
+            out.add(ArraySpec(name, values.dtype.name, values.shape[1:], 3))
             out.append(name, values)
 
     with store.open("cubes", "c" * 64) as artifact:

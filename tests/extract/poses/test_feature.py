@@ -133,5 +133,6 @@ class TestRecipe:
 
 def _detector_boxes(context: Context):
     rtmo_net(context.weights[0] / "yolo.onnx")
+    detector = {"backend": "onnx", "weights": "yolo.onnx", "names": "coco"}
     before = Context("plaza", context.weights, {"frames": FramesRecipe()})
-    return BoxesRecipe.resolve({"preset": "lbrspr", "detector": "yolo.onnx", "motion": "off"}, before)
+    return BoxesRecipe.resolve({"preset": "lbrspr", "detector": detector, "motion": "off"}, before)
