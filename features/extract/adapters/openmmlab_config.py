@@ -72,6 +72,8 @@ def declared_class_count(path: Path) -> int:
         if values:
             first, *others = (_literal_or_none(_resolve_variable(value, _variables(tree))) for value in values)
             return first if isinstance(first, int) and all(other == first for other in others) else 0
+        if not _is_installed(file) and b"num_classes" in file.read_bytes():
+            return 0  # the user may set it in another way, such as `model.bbox_head.num_classes = 3`
     return 0
 
 
