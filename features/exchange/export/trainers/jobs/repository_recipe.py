@@ -32,7 +32,7 @@ class RepositoryRecipe(JobRecipe):
     trainer    its name in the table of layouts, such as `RTFM`
     args       further words for the command that trains, such as `--max-epoch 100`
     edits      file -> old text -> new text, replaced in this order after our own edits
-    chained    set automatically: the old texts of the edits that depend on their order
+    chained    set automatically: the old texts of the edits that may depend on their order
     code       set automatically: the authors' commit
     clip       set automatically: CLIP ViT-B/16, if the trainer needs it
     """
@@ -103,8 +103,16 @@ class RepositoryRecipe(JobRecipe):
 
 def _list_chained(texts: Mapping[str, str]) -> list[str]:
     """Return a file's old texts in order if one edit can change what another finds. A key ignores a mapping's order."""
-    is_chained = any(old in other or old in texts[other] for old, other in permutations(texts, 2))
+    pairs = permutations(texts, 2)
+    is_chained = any(_can_overlap(old, text) for old, other in pairs for text in (other, texts[other]))
     return [*texts] if is_chained else []
+
+
+def _can_overlap(first: str, second: str) -> bool:
+    """Return whether one text contains the other, or starts with its end. Planning has no clone to look them up in."""
+    sizes = range(1, min(len(first), len(second)))
+    is_joined = any(first[-size:] == second[:size] or second[-size:] == first[:size] for size in sizes)
+    return is_joined or first in second or second in first
 
 
 def _find_trainer(what: str, name: str) -> Trainer:
