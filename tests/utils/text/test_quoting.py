@@ -90,7 +90,7 @@ def test_config_comments_cannot_inject_keys(tmp_path: Path) -> None:
 
 def test_a_list_for_a_trainer_holds_paths_with_commas(tmp_path: Path) -> None:
     video = ClipVideo("a, b", "test", Annotation("normal", None), None, 1, True)
-    export = ClipExport(tmp_path, [video], {"a, b": [Path("a, b.npy")]}, "mine")
+    export = ClipExport(tmp_path, [video], {"a, b": ["a, b.npy"]}, "mine")
     _write_classes(export, "test", lambda files: files)
     assert pd.read_csv(tmp_path / "mine_test.csv").to_numpy().tolist() == [["a, b.npy", "Normal"]]
 

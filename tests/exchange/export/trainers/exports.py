@@ -27,7 +27,7 @@ def printed_steps(layout, folder, videos=VIDEOS, crops=1, channels=24, dataset="
     trainer = TRAINERS[layout]
     per_video = crops if trainer.format.name == "crop-files" else 1
     stems = {each.name: OUT / trainer.features.format("rgb") / trainer.place(each) for each in videos}
-    files = {name: [Path(f"{stem}__{crop}.npy") for crop in range(per_video)] for name, stem in stems.items()}
+    files = {name: [f"{stem}__{crop}.npy" for crop in range(per_video)] for name, stem in stems.items()}
     export = ClipExport(folder, videos, files, dataset, crops=crops, channels=channels, out=OUT, **fields)
     export = replace(export, summary=trainer.finish(export))
     return all_steps(trainer.repositories, export, OUT, ConfigOptions(audit="--config-file my.yaml"))

@@ -109,7 +109,7 @@ def _write_frames(export: ClipExport, name: str, videos: Sequence[ClipVideo], cl
     """Write a video list with one line per video: path, 1, number of feature rows, class index."""
     lines = []
     for video in videos:
-        path = export.files[video.name][0].with_suffix("")
+        path = export.files[video.name][0].removesuffix(".npy")
         number = classes.index(_capitalize(video.class_name))
         lines.append(f"{path} 1 {video.rows} {number}")
     return export.write(name, lines)
@@ -172,7 +172,7 @@ def _steps(export: ClipExport) -> Iterator[Step]:
 
 
 def _allow_spaces(export: ClipExport) -> Iterator[Replace]:
-    paths = [str(files[0]) for files in export.files.values()]
+    paths = [files[0] for files in export.files.values()]
     if spaced := next(filter(WHITESPACE.search, paths), None):
         texts = {"x.strip().split()": "x.rsplit(maxsplit=3)"}
         if any(WHITESPACE.search(video.name) for video in export.of_split("test")):

@@ -1,6 +1,7 @@
 """UR-DMU's layout and steps."""
 
 from collections.abc import Iterator, Sequence
+from pathlib import Path
 
 from features.datasets.clip_formats.npy import CropFilesFormat
 from features.errors import ConfigError
@@ -73,7 +74,7 @@ def _steps(export: ClipExport) -> Iterator[Step]:
 
 
 def _name_steps(export: ClipExport) -> Iterator[Step]:
-    files = [(video, export.files[video.name][0]) for video in export.videos]
+    files = [(video, Path(export.files[video.name][0])) for video in export.videos]
     if spaced := next((file for _, file in files if len(str(file).split()) > 1), None):
         yield Replace(f"It cuts paths at spaces, as in {spaced}", _LOADER, {"line.split()": "[line.strip()]"})
     if unmarked := [

@@ -13,7 +13,7 @@ from features.utils.files.atomic import make_folder
 from features.utils.files.output_files import DISK_FULL
 
 # Paths are text in this module, since a training may link half a million files while its GPU waits.
-# ruff: noqa: PTH108, PTH116, PTH118, PTH211
+# ruff: noqa: PTH108, PTH116, PTH211
 
 
 class _Link(NamedTuple):
@@ -95,4 +95,4 @@ def _has_changed(path: str, link: _Link) -> bool:
 
 
 def _list_files(folder: Path) -> Iterator[str]:
-    return (os.path.join(parent, name) for parent, _, names in os.walk(folder) for name in names)
+    return (f"{parent}{os.sep}{name}" for parent, _, names in os.walk(folder) for name in names)

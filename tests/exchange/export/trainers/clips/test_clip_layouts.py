@@ -42,8 +42,8 @@ CROPS = 10
 def export_lists(
     name: str, folder: Path, videos: Sequence[ClipVideo] = VIDEOS, crops: int = CROPS, classes: Sequence[str] = ()
 ) -> list[str]:
-    files: Mapping[str, Sequence[Path]] = {
-        clip_video.name: [Path(f"/f/{clip_video.name}__{crop}.npy") for crop in range(crops)] for clip_video in videos
+    files: Mapping[str, Sequence[str]] = {
+        clip_video.name: [f"/f/{clip_video.name}__{crop}.npy" for crop in range(crops)] for clip_video in videos
     }
     return TRAINERS[name].finish(ClipExport(folder, videos, files, "ucf", classes))
 

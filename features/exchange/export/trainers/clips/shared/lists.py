@@ -21,7 +21,7 @@ from features.utils.text.quoting import csv_line, quote_shell
 from features.video.windows import TailPolicy
 
 # Selects which of a video's per-crop files appear in a list.
-CropSelector = Callable[[Sequence[Path]], Sequence[Path]]
+CropSelector = Callable[[Sequence[str]], Sequence[str]]
 XD_LABEL_MARKER = "_label_"
 NORMAL_CODE = "A"
 XD_NORMAL_MARKER = f"{XD_LABEL_MARKER}{NORMAL_CODE}"
@@ -74,7 +74,7 @@ class ClipVideo:
 class ClipExport:
     """Features that were exported for a trainer.
 
-    files    video -> its files, in crop order
+    files    video -> the paths of its files, in crop order. They are text, since a GPU waits while they are made
     dataset  the dataset's name
     classes  its anomaly classes in the official order; () if unknown
     modality  `rgb`, `flow`, or `combine` for both
@@ -87,7 +87,7 @@ class ClipExport:
 
     folder: Path
     videos: Sequence[ClipVideo]
-    files: Mapping[str, Sequence[Path]]
+    files: Mapping[str, Sequence[str]]
     dataset: str
     classes: Sequence[str] = ()
     modality: str = "rgb"
@@ -111,19 +111,19 @@ class ClipExport:
         return f"{name}: {format_count(len(lines), 'video')}"
 
 
-def all_crops(paths: Sequence[Path]) -> Sequence[Path]:
+def all_crops(paths: Sequence[str]) -> Sequence[str]:
     """Select all crops."""
     return paths
 
 
-def first_crop(paths: Sequence[Path]) -> Sequence[Path]:
+def first_crop(paths: Sequence[str]) -> Sequence[str]:
     """Select only the first crop."""
     return paths[:1]
 
 
-def vadclip_test_crop(paths: Sequence[Path]) -> Sequence[Path]:
+def vadclip_test_crop(paths: Sequence[str]) -> Sequence[str]:
     """Select VadCLIP's test crop (@f643c91): index 5 of ten crops; otherwise, and for XD-Violence, the first."""
-    return paths[5:6] if len(paths) == 10 and XD_LABEL_MARKER not in paths[0].name else paths[:1]
+    return paths[5:6] if len(paths) == 10 and XD_LABEL_MARKER not in Path(paths[0]).name else paths[:1]
 
 
 def ordered_list_writer(
@@ -266,7 +266,7 @@ def write_lagovad_list(export: ClipExport) -> list[str]:
             return [f"no list: the labels of {video.name} are not known"]
         frames = len(video.labels)
         spans = [[first / frames, min(after / frames, 1.0)] for first, after in video.annotation.runs or ()]
-        path = str(export.files[video.name][0])
+        path = export.files[video.name][0]
         facts = {"path": path, "video_path": video.name, "class_name": video.class_name}
         listed.append({**facts, "descriptions": None, "anomaly_span": spans, "frames": frames})
     name = f"{export.dataset}_test_anno.json"
@@ -336,7 +336,7 @@ def write_lines(path: Path, lines: Iterable[str]) -> None:
 def _write_list(export: ClipExport, name: str, split: Split, chosen: CropSelector) -> str:
     """Write a list of paths, and return a summary line."""
     lines = [(video, path) for video in export.abnormal_first(split) for path in chosen(export.files[video.name])]
-    write_lines(export.folder / name.format(export.dataset), [str(path) for _, path in lines])
+    write_lines(export.folder / name.format(export.dataset), [path for _, path in lines])
     abnormal = sum(video.annotation.abnormal for video, _ in lines)
     return f"{name.format(export.dataset)}: {format_count(len(lines), 'line')}, the first {abnormal} abnormal"
 
