@@ -10,12 +10,12 @@ from functools import cache
 
 from features.installation import workflow_folder
 
-_planned: list[Sequence[str] | None] = [None]
+_planned: list[Sequence[str]] = []
 
 
 @contextmanager
-def planned_path(path: Sequence[str] | None) -> Iterator[None]:
-    """Use a plan's import path in the block, without what Snakemake adds for a script. Earlier plans have None."""
+def planned_path(path: Sequence[str]) -> Iterator[None]:
+    """Use a plan's import path in the block, without what Snakemake adds for a script."""
     _planned.append(path)
     try:
         yield
@@ -25,8 +25,10 @@ def planned_path(path: Sequence[str] | None) -> Iterator[None]:
 
 def inherited_path() -> list[str]:
     """Return the import path that the user's code starts with, after its own folder."""
-    if (planned := _planned[-1]) is None:
+    if not _planned:
         return [each for each in map(os.fspath, sys.path) if not _is_job_scripts(each)]
+
+    planned = _planned[-1]
     if set(sys.path) <= set(planned):
         return list(planned)
     # In a Conda environment or a container, the job's own libraries come before those of the plan's Python.

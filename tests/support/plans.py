@@ -6,6 +6,7 @@ from features.cluster.resources import Resources
 from features.config.resolve import resolve
 from features.config.schema import Config, read_config
 from features.config.stages import Stages
+from features.datasets.config_facts import ConfigFacts
 from features.pipeline.state.plan import Batch, Plan
 
 NOTHING = Stages({}, ()).frozen()
@@ -14,7 +15,7 @@ ROOM = Resources("cpu", cores=2, feeding=1, gpus=0)
 
 def plan_in(folder: Path, config: Config | None = None, **facts: object) -> Plan:
     values: dict = {"frozen": NOTHING, "gpus": {}, "reads": {}, "batches": {}, "report": "", **facts}
-    return Plan(folder, config or read_config({}), "plaza", **values)
+    return Plan(folder, config or read_config({}), "plaza", config_facts=ConfigFacts().frozen(), **values)
 
 
 def batch(name: str, group: int = 0, members: int = 1, seconds: float = 1.5) -> Batch:

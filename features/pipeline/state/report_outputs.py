@@ -41,10 +41,10 @@ def outputs_digest(run: Run) -> str:
     return artifact_key(report_digest(run), [run.metadata_digest, hashlib.sha256(shown.encode()).hexdigest()])
 
 
-def record_outputs(work: Path, digest: str, files: Iterable[Path], screen: Screen | None = None) -> None:
+def record_outputs(work: Path, digest: str, files: Iterable[Path], screen: Screen) -> None:
     """Record the sizes of a report's files. Call it last, so that an interrupted report does not count as written."""
     sizes = {file.relative_to(work).as_posix(): file.stat().st_size for file in files}
-    record = {"report": digest, "sizes": sizes, "screen": screen and asdict(screen)}
+    record = {"report": digest, "sizes": sizes, "screen": asdict(screen)}
     write_text(work / OUTPUT_LIST, json.dumps(record, indent=1))
     share_reports(work)
 
@@ -58,12 +58,9 @@ def share_reports(work: Path) -> None:
             path.chmod(stat.S_IMODE(path.stat().st_mode) | stat.S_IWGRP)
 
 
-def read_screen(work: Path) -> Screen | None:
-    """Return the last report's screen; None if an earlier release wrote that report."""
-    try:
-        return Screen(**json.loads((work / OUTPUT_LIST).read_bytes())["screen"])
-    except FileNotFoundError, ValueError, LookupError, TypeError:
-        return None
+def read_screen(work: Path) -> Screen:
+    """Return the screen of a report that is current, or has just been written."""
+    return Screen(**json.loads((work / OUTPUT_LIST).read_bytes())["screen"])
 
 
 def has_outputs(work: Path, digest: str) -> bool:

@@ -3,7 +3,6 @@
 import csv
 import json
 import shutil
-from dataclasses import replace
 from pathlib import Path
 from unittest import mock
 
@@ -96,17 +95,13 @@ def test_perfect_scores_are_perfect_with_a_trained_models_stride_too(typed):
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("is_of_earlier_release", [False, True])
-def test_jobs_take_a_trained_models_import_from_the_plan(typed, monkeypatch, is_of_earlier_release):
+def test_jobs_take_a_trained_models_import_from_the_plan(typed, monkeypatch):
     write_features(8)
     configure({"provenance": "lagovad", "crop_axis": "second"})
     typed("run")
     loads = mock.Mock(wraps=resolve.load_trained_stages)
     monkeypatch.setattr(resolve, "load_trained_stages", loads)
     plan = load_plan(make_plan(configure(learned="xd_violence", plan="all"), cores=1).folder)
-    assert plan._config_facts
-    if is_of_earlier_release:
-        plan = replace(plan, _config_facts=None)
     dataset = open_planned_dataset(plan)
     assert {video.recording.frames for video in dataset.videos()} == {640} and dataset.crop_axis == "second"
     do_all(plan)

@@ -10,20 +10,20 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from features.config.schema import read_config
 from features.errors import SourceError
 from features.pipeline.jobs.job import Job, run_job
 from features.pipeline.jobs.job_logging import LOGGER, logging_to
 from features.pipeline.jobs.progress import BatchProgress
 from features.pipeline.state.plan import Batch, Plan, write_plan
 from features.pipeline.state.receipts import Receipt, read_receipts, write_receipt
+from tests.support.plans import plan_in
 
 any_text = st.text(st.characters(), max_size=20)
 
 
-def plan_in(folder: Path) -> Plan:
+def saved_plan(folder: Path) -> Plan:
     """A plan with one batch of flow, frozen in a folder."""
-    plan = Plan(folder, read_config({}), "plaza", {}, {}, {}, {"flow": [Batch("b", "", 0, 1, 10, 1.0)]}, "")
+    plan = plan_in(folder, batches={"flow": [Batch("b", "", 0, 1, 10, 1.0)]})
     write_plan(plan, [], {("flow", "b"): []})
     return plan
 
@@ -44,7 +44,7 @@ def log_of(plan: Plan) -> str:
     st.dictionaries(any_text, any_text), st.integers(0), st.floats(0, 1e9), st.integers(0), any_text, any_text,
 ))  # fmt: skip
 def test_receipt_round_trips(tmp_path_factory: pytest.TempPathFactory, receipt: Receipt) -> None:
-    plan = Plan(tmp_path_factory.mktemp("plan"), read_config({}), "plaza", {}, {}, {}, {}, "")
+    plan = plan_in(tmp_path_factory.mktemp("plan"))
     write_receipt(plan, receipt)
     assert list(read_receipts(plan.folder)) == [receipt]
     assert [path.name for path in (plan.folder / "receipts" / "flow").iterdir()] == ["b.json"]
@@ -55,7 +55,7 @@ def test_a_folder_without_receipts_has_none(tmp_path: Path) -> None:
 
 
 def test_successful_job_writes_its_receipt(tmp_path: Path) -> None:
-    plan = plan_in(tmp_path)
+    plan = saved_plan(tmp_path)
     run_job(snakemake(plan), lambda job: job.receipt(computed=[f"{job.rule}/{job.batch} on {job.threads}"]))
     (receipt,) = read_receipts(tmp_path)
     assert (receipt.rule, receipt.batch, receipt.computed) == ("flow", "b", ["flow/b on 3"])
@@ -64,7 +64,7 @@ def test_successful_job_writes_its_receipt(tmp_path: Path) -> None:
 def test_user_error_ends_the_job_in_one_line_without_a_receipt(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    plan = plan_in(tmp_path)
+    plan = saved_plan(tmp_path)
 
     def fails(job: Job) -> Receipt:
         raise SourceError("the disk is gone; plug it in")
@@ -77,7 +77,7 @@ def test_user_error_ends_the_job_in_one_line_without_a_receipt(
 
 
 def test_internal_error_ends_the_job_with_a_traceback_in_the_log(tmp_path: Path) -> None:
-    plan = plan_in(tmp_path)
+    plan = saved_plan(tmp_path)
     with pytest.raises(SystemExit, match="1"):
         run_job(snakemake(plan), lambda job: 1 // 0)  # type: ignore[arg-type,return-value]
     assert "internal error, not caused by your data" in log_of(plan)
@@ -85,7 +85,7 @@ def test_internal_error_ends_the_job_with_a_traceback_in_the_log(tmp_path: Path)
 
 
 def test_a_job_whose_plan_vanished_ends_in_one_line(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    plan = plan_in(tmp_path)
+    plan = saved_plan(tmp_path)
     (tmp_path / "plan.zip").unlink()
     with pytest.raises(SystemExit, match="1"):
         run_job(snakemake(plan), lambda job: None)
@@ -175,7 +175,7 @@ def test_terminal_line_is_updated_in_place_and_the_log_has_a_line_a_minute(
 
 
 def test_receipts_are_plain_json(tmp_path: Path) -> None:
-    plan = plan_in(tmp_path)
+    plan = saved_plan(tmp_path)
     write_receipt(plan, Receipt("flow", "b", failed={"test/1": "no frame"}))
     content = json.loads(plan.receipt("flow", "b").read_text())
     assert content["failed"] == {"test/1": "no frame"}

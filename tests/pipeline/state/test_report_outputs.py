@@ -3,6 +3,7 @@
 import pytest
 
 from features.pipeline.state.report_outputs import record_outputs
+from features.report.screen.layout import Screen
 
 
 @pytest.mark.parametrize(("folder_mode", "mode"), [(0o2770, 0o664), (0o755, 0o644), (0o1777, 0o644)])
@@ -10,5 +11,5 @@ def test_only_a_group_that_shares_the_work_folder_can_replace_its_report(tmp_pat
     tmp_path.chmod(folder_mode)
     (summary := tmp_path / "summary.txt").write_text("results")
     summary.chmod(0o644)
-    record_outputs(tmp_path, "digest", [])
+    record_outputs(tmp_path, "digest", [], Screen([], "", [], unchecked=False))
     assert summary.stat().st_mode & 0o777 == mode

@@ -13,10 +13,11 @@ from filelock import SoftFileLease  # noqa: F401  (other users may not read the 
 from features.config.schema import read_config
 from features.extract.pretrained.downloads import _record_digest
 from features.pipeline.estimates.measurements import measured_rates
-from features.pipeline.state.plan import Plan, new_plan_folder, write_plan
+from features.pipeline.state.plan import new_plan_folder, write_plan
 from features.pipeline.state.receipts import Receipt, write_receipt
 from features.store.layout import CHECKSUM_FILE
 from features.utils.files.atomic import write_text
+from tests.support.plans import plan_in
 
 ANN, BOB, GROUP = 4001, 4002, 4000
 CONFIG = read_config({})
@@ -36,7 +37,7 @@ def work() -> Iterator[Path]:
 
 def use(work: Path, user: int) -> None:
     """Write the files that a run writes to the work folder."""
-    plan = Plan(new_plan_folder(work), CONFIG, "plaza", {}, {}, {}, {}, "")
+    plan = plan_in(new_plan_folder(work), CONFIG)
     write_plan(plan, [], {})
     write_receipt(plan, Receipt("flow", "b", frames=100 * (user - GROUP), seconds=1.0))
     write_text(work / "report.html", f"{user}")

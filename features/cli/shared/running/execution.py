@@ -174,7 +174,8 @@ def _print_results(run: "Run", brief: bool, idle: bool, printed: str = "") -> No
     reused = record_reuse(run) if idle else None
     summary_path = f"Summary: {work / 'summary.txt'}"
     page_paths = _page_paths(run)
-    if brief and (screen := read_screen(work)):
+    if brief:
+        screen = read_screen(work)
         if reused is not None:
             from features.report.screen.content import work_line
 

@@ -28,10 +28,7 @@ def create_with_options(kind: type[Dataset], config: Config, options: Mapping[st
 
 def open_planned_dataset(plan: Plan) -> Dataset:
     """Open the dataset of a job, with the facts that planning worked out."""
-    if plan._config_facts is None:  # an earlier release saved the plan
-        facts = describe_config(plan.config, plan.stages)
-    else:
-        facts = ConfigFacts.unfrozen(plan._config_facts, plan.config.store)
+    facts = ConfigFacts.unfrozen(plan.config_facts, plan.config.store)
     dataset = create_from_config(plan.config)
     dataset._use_config_facts(facts)
     return dataset
