@@ -74,7 +74,7 @@ def lookup_videos(scans: ScanCache, listed: Sequence[Video], roles: Sequence[str
         cached.widths[:count].astype(np.int64),
         cached.rates[:count],
         files,
-        rate_origins=None if cached.rate_origins is None else cached.rate_origins[:count],
+        rate_origins=cached.rate_origins[:count],
     )
     for row, video in enumerate(listed):
         if video._read_error:  # its `index` job reports it
