@@ -17,9 +17,17 @@ if TYPE_CHECKING:
 FRAMES = 5
 IMAGE_WIDTH = 400  # pixels, which is 300 dpi if the figure spans a page
 # The layout, in CSS pixels. Three strips fit a paper's page.
-WIDTH, LEFT, GAP, TITLE, LEADERS, CURVE, AXIS = 604, 56, 6, 22, 14, 70, 40
+WIDTH = 604
+LEFT = 56  # the margin for the score's axis
+GAP = 6  # between two frames
+# The heights of a strip's parts, apart from its frames.
+TITLE = 22
+LEADERS = 14
+CURVE = 70
+AXIS = 40
 TILE = (WIDTH - LEFT - (FRAMES - 1) * GAP) / FRAMES
-ANOMALY_SHADE, ANOMALY_INK = "#fbdcc8", "#d55e00"
+ANOMALY_SHADE = "#fbdcc8"
+ANOMALY_INK = "#d55e00"
 SHADES = {1: ("ground truth: abnormal", ANOMALY_SHADE), UNKNOWN_LABEL: ("not labelled", "#e8eaed")}
 Bounds = tuple[float, float, float, float]  # left, bottom, width and height, as fractions of the figure
 
