@@ -52,7 +52,7 @@ PEAK_LAUNCHER = (
     "print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)"
 )
 DEFAULTS = default_features([])
-# `equal` gives the same keys as the first releases, and `new` is the shipped config for long videos.
+# `equal` has `motion` with the options of `dis` alone, and `new` is the shipped config for long videos.
 RECIPES: dict[str, dict[str, Any]] = {
     "equal": DEFAULTS | {"motion": "dis"},
     "default": DEFAULTS,

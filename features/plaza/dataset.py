@@ -204,7 +204,7 @@ class Plaza(Dataset):
         """Yield a bool (height, width) mask of the anomalous person for each frame."""
         truth = self.truth(video_id)
         cache = mask_cache(truth.clip, self.folder)
-        if cache.exists():  # folders of earlier releases lack it
+        if cache.exists():  # it only saves the time to draw them
             return _read_masks(cache, truth.frames, *self.options.size)
         return (truth.mask(frame) for frame in range(truth.frames))
 

@@ -1,4 +1,4 @@
-"""Which recorded failures of videos still hold. One that a library or an earlier version caused is tried again."""
+"""Which recorded failures of videos still hold. One that is not the video's fault is tried again."""
 
 import re
 
@@ -8,11 +8,12 @@ _NOT_THE_VIDEOS_FAULT = (
     # What a changed or damaged library raises in any other reader.
     r"(?:\(|: )(?:Type|Attribute|Name|Import|ModuleNotFound)Error: ",
     r"FFmpeg does not support its video codec",  # another build may
-    # Earlier versions rejected tags that are not UTF-8, side data that PyAV does not list, and joints scored NaN.
+    # A store may record these reasons for files that can be read: tags that are not UTF-8, side data that PyAV does
+    # not list, joints scored NaN, flow of another size, and raw MJPEG.
     r"not a video that can be read \((?:\w+: )?(?:'utf-8' codec can't decode|\d+ is not a valid Type\))",
     r"it contains NaN, which is not a finite number",
-    r"imported flow is not resized",  # it is now
-    r"\.(?i:mjpe?g): not a video that can be read \(unsupported format\)",  # raw MJPEG is now read
+    r"imported flow is not resized",
+    r"\.(?i:mjpe?g): not a video that can be read \(unsupported format\)",
 )
 _PATTERN = re.compile("|".join(_NOT_THE_VIDEOS_FAULT))
 

@@ -1,4 +1,4 @@
-"""The default detector on an empty scene, and on real footage that once misled it."""
+"""The default detector on an empty scene, and on real footage that invites false alarms."""
 
 import json
 import shutil

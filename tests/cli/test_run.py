@@ -203,7 +203,7 @@ def test_default_features_use_the_available_weights(shared: Path) -> None:
     assert {"motion", "poses", "tracks"} <= set(chosen)
 
 
-def test_legacy_features_get_their_original_default_model() -> None:
+def test_objects_without_motion_get_the_model_attributes() -> None:
     assert default_model({"motion": "dis"}) == "unusual"
     assert default_model({"flow": "dis", "boxes": "motion", "objects": "corrected"}) == "attributes"
 

@@ -78,7 +78,7 @@ def test_every_field_of_every_recipe_is_written_out(frames: Any) -> None:
 def assert_written_out(recipe: Recipe, content: dict[str, Any]) -> None:
     assert content["kind"] == recipe.kind
     assert content["version"] == recipe.version
-    # A field that was added later is omitted at its default, so that existing keys stay valid.
+    # A field with `exclude_if` is omitted at its default, so that existing keys stay valid.
     fields = type(recipe).model_fields
     omitted = {name for name, field in fields.items() if field.exclude_if and getattr(recipe, name) == field.default}
     assert content["parameters"].keys() == fields.keys() - omitted

@@ -1,8 +1,8 @@
 """Configs that earlier releases left in users' folders, and that rely on the box filter's former defaults.
 
-Until 0.9.0, `per_class` and `best_class` were false unless stated. With today's defaults, the default detector would be
-trained again, and a copy of `falls` would lose people who lie on the floor. These files record no version, and users
-copy and edit them, so they are recognised by their settings.
+In a config written up to 0.9.0, `per_class` and `best_class` are false unless stated. With the recipe's defaults, the
+default detector would be trained again, and a copy of `falls` would lose people who lie on the floor. These files
+record no version, and users copy and edit them, so they are recognised by their settings.
 """
 
 from collections.abc import Mapping

@@ -1,4 +1,4 @@
-"""Stored boxes, poses and flow from files that 0.17.0 imported with a warning, and that an import now rejects.
+"""Stored boxes, poses and flow from files that an import rejects. A store of 0.17.0 may hold them.
 
 A new key would be simpler, but it would also compute and train all that reads the correct ones again.
 """
@@ -21,7 +21,7 @@ CHECKED_VIDEOS, CHECKED_ROWS = 8, 1000  # every run repeats the check, and a too
 
 
 def require_valid_imports(run: Run) -> None:
-    """Raise DatasetError if one of a few stored artifacts of an import would not be imported today."""
+    """Raise DatasetError if one of a few stored artifacts of an import comes from files that an import rejects."""
     for name, recipe in run.stages.features.items():
         is_import = any(each.backend == "import" for each in (recipe, *recipe.backends))
         if not is_import or recipe.kind not in _CHECKS:

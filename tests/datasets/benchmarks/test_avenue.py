@@ -117,7 +117,7 @@ def test_the_notes_name_the_label_set(official, rest, named):
 
 
 @pytest.mark.integration
-def test_labels_that_an_earlier_release_cached_are_read_again(tmp_path):
+def test_labels_in_a_cache_without_a_version_are_read_again(tmp_path):
     layouts.files(tmp_path, "testing_videos/01.avi")
     layouts.vol_label(file := tmp_path / "testing_label_mask/1_label.mat", [0, 1, 0])
     dataset = Avenue(tmp_path, tmp_path / "work")

@@ -1,4 +1,4 @@
-"""The index of precomputed files gives the matches of release 0.13.0, which compared each video with every namesake."""
+"""The index of precomputed files gives the matches of release 0.13.0, which compares each video with every namesake."""
 
 import random
 import re
@@ -29,7 +29,7 @@ def released():
     except OSError, subprocess.CalledProcessError:
         pytest.skip("release 0.13.0 is not in the Git history")
     module = ModuleType("released_matching")
-    exec(re.sub(rb"(?m)(^from features[\w.]*\.)_", rb"\1", source), vars(module))  # its helpers had underscores
+    exec(re.sub(rb"(?m)(^from features[\w.]*\.)_", rb"\1", source), vars(module))  # its helpers have underscores
     return module.PrecomputedFiles
 
 

@@ -22,7 +22,7 @@ from tests.support.commands import Run, commands
 from tests.support.lab import Lab
 
 BY_DIS = {"flow": {"backend": "dis"}}
-UNSCALED = {"flow": {"backend": "dis", "max_side": None}}  # as the preset was until 0.17.0
+UNSCALED = {"flow": {"backend": "dis", "max_side": None}}  # the preset's flow in recipes stored up to 0.17.0
 TINY = {"backend": "tiny", **VIEW, "weights": "random"}
 # Released recipe digests, which must not change; a.bin contains "a" and b.bin contains "b".
 DIGESTS = {

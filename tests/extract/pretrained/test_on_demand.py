@@ -1,4 +1,4 @@
-"""Configs that rely on the MobileNetV2 that `make setup` used to install still run unattended in a checkout."""
+"""In a checkout, a config that needs the default MobileNetV2 runs unattended, because the file is fetched."""
 
 import hashlib
 import zipfile

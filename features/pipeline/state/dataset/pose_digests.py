@@ -1,7 +1,7 @@
 """The digest by which a file of precomputed poses enters keys.
 
-Releases up to 0.9.0 stored a joint at (0, 0) with its score. A file with such joints enters keys by another digest
-now, so those poses are not reused. Raising the recipe's version instead would retrain every model on every benchmark.
+A joint at (0, 0) is missing, but poses stored up to 0.9.0 give it its score. So a file with such joints has a derived
+digest, and those poses are not reused. Raising the recipe's version would retrain every model on every benchmark.
 """
 
 from pathlib import Path

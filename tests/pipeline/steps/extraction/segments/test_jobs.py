@@ -181,7 +181,7 @@ def test_gc_deletes_only_abandoned_segments(lab: Lab, capsys: pytest.CaptureFixt
     assert json.loads(capsys.readouterr().out)["kinds"] == [{"kind": "segments", "artifacts": 1, "bytes": size}]
     assert not list(store.path.glob("segments/*"))
     interrupted(lab)
-    run_jobs(lab.plan(**FLOW, segment_frames=0))  # as an earlier version would
+    run_jobs(lab.plan(**FLOW, segment_frames=0))  # stores the artifact, and leaves the segments
     assert len(collect_store(store).unused.segments) == 1
 
 
