@@ -64,9 +64,13 @@ def read_screen(work: Path) -> Screen:
 
 
 def has_outputs(work: Path, digest: str) -> bool:
-    """Return whether the last report had this digest, and none of its files is missing or has another size."""
+    """Return whether the last report had this digest, and none of its files is missing or has another size.
+
+    A record that cannot be read counts as none, so the report is written again.
+    """
     try:
         record = json.loads((work / OUTPUT_LIST).read_bytes())
+        Screen(**record["screen"])  # a run without work prints it
         return (
             record["report"] == digest
             and all((work / name).stat().st_size == size for name, size in record["sizes"].items())
