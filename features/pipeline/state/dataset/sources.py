@@ -21,7 +21,7 @@ from features.store.store import Store
 from features.utils.fixed_failures import as_remembered
 from features.video.index import VideoIndex
 from features.video.raw_streams.readings import possible_digests
-from features.video.scan import ScanCache, open_scan_cache
+from features.video.scan import ScanCache, ScanResult, open_scan_cache
 from features.video.source import source_digest
 
 # The key input for a role in which a video has no file, so that the key changes if one is added.
@@ -39,6 +39,32 @@ def scan_cache_for(config: Config, store: Store) -> ScanCache:
 
 def lookup_videos(scans: ScanCache, listed: Sequence[Video], roles: Sequence[str]) -> RunVideos:
     """Look up videos and their precomputed files of these roles in the scan cache, without reading them."""
+    count = len(listed)
+    cached, files = _lookup_files(scans, listed, roles)
+    videos = RunVideos(
+        listed,
+        list(cached.digests[:count]),
+        [problem and as_remembered(problem) for problem in cached.problems[:count]],
+        cached.frames[:count].astype(np.int64),
+        cached.heights[:count].astype(np.int64),
+        cached.widths[:count].astype(np.int64),
+        cached.rates[:count],
+        files,
+        rate_origins=cached.rate_origins[:count],
+    )
+    for row, video in enumerate(listed):
+        if video._read_error:  # its `index` job reports it
+            videos.digests[row] = ""
+        if video.recording is not None and videos.digests[row]:
+            _set_recording(videos, row, video.recording)
+    videos.reject_duplicate_videos()
+    return videos
+
+
+def _lookup_files(
+    scans: ScanCache, listed: Sequence[Video], roles: Sequence[str]
+) -> tuple[ScanResult, dict[str, list[str]]]:
+    """Return one lookup, whose first rows are the videos, and role -> the digest of each video's files."""
     count = len(listed)
     paths = [video.path for video in listed]
 
@@ -65,24 +91,7 @@ def lookup_videos(scans: ScanCache, listed: Sequence[Video], roles: Sequence[str
                 files[role][row] = pose_input_digest(scans, listed[row], files[role][row])
             except Transient:  # the video's `index` job tries again, and reports it
                 files[role][row] = ""
-    videos = RunVideos(
-        listed,
-        list(cached.digests[:count]),
-        [problem and as_remembered(problem) for problem in cached.problems[:count]],
-        cached.frames[:count].astype(np.int64),
-        cached.heights[:count].astype(np.int64),
-        cached.widths[:count].astype(np.int64),
-        cached.rates[:count],
-        files,
-        rate_origins=cached.rate_origins[:count],
-    )
-    for row, video in enumerate(listed):
-        if video._read_error:  # its `index` job reports it
-            videos.digests[row] = ""
-        if video.recording is not None and videos.digests[row]:
-            _set_recording(videos, row, video.recording)
-    videos.reject_duplicate_videos()
-    return videos
+    return cached, files
 
 
 def gapped_rows(scans: ScanCache, videos: RunVideos) -> set[int]:
