@@ -26,7 +26,7 @@ from features.datasets.formats import detect, pose_format
 from features.datasets.precomputed.boxes import read_box_file
 from features.extract.adapters.huggingface import read_class_names
 from features.extract.boxes.imported import read_clip_boxes
-from features.extract.boxes.mmdet import _checkpoint_classes
+from features.extract.boxes.mmdet import _unnamed_classes
 from features.extract.boxes.onnx_graph import was_misread
 from features.extract.clips.networks.resnet3d_weights import read_parameters
 from features.extract.feature import Machine
@@ -445,7 +445,7 @@ OTHERS: dict[str, Reader] = {
         "n.onnx", heatmap_net, lambda path: was_misread(read_custom_header(_weights(path)))
     ),
     "weights/onnx detector": _file("n.onnx", partial(save_with_head, classes=2), _plan_detector),
-    "weights/mmdet classes": _file("n.pth", _named_checkpoint, lambda path: _checkpoint_classes(_weights(path))),
+    "weights/mmdet classes": _file("n.pth", _named_checkpoint, lambda path: _unnamed_classes(_weights(path), 1)),
     "weights/stgnf.tar": _network("n.tar", _checkpoint, read_checkpoint),
     "weights/stgnf.npz": _network("n.npz", _checkpoint, read_checkpoint),
     "weights/lbrspr": _network("n.npy", lambda path: torch.save([[[{"a": torch.ones(2)}]]], path), read_state_dicts),
