@@ -16,7 +16,7 @@ from tests.support.paths import PROJECT
 
 pytestmark = pytest.mark.integration
 PAGE = (PROJECT / "docs/guides/own-code.md").read_text(encoding="utf-8")
-IDEA, CONFIG, COMMANDS, SCRIPT = section_blocks("guides/own-code.md", "Write the idea", "Run it")
+IDEA, CONFIG, RUN, LATEX, SCRIPT = section_blocks("guides/own-code.md", "Write the idea", "Run it")
 SMALL = {"name": "plaza", "clips": 1, "frames": 40, "size": [96, 64]}
 
 
@@ -39,8 +39,8 @@ def run_script():
 
 def test_guide(monkeypatch, capsys):
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
-    for command in COMMANDS.splitlines():
-        assert main(shlex.split(command)[1:]) == 0
+    for command in re.findall(r"^\$ features (.+)", RUN + LATEX, re.MULTILINE):
+        assert main(shlex.split(command)) == 0
     table = capsys.readouterr().out.partition(r"\begin{tabular}")[2]
     assert "absolute" in table and r"\end{tabular}" in table
     row = next(line for line in table.splitlines() if line.startswith("distance"))

@@ -16,7 +16,7 @@ from features.pipeline.commands import launcher
 from tests.docs.documented import section_blocks
 from tests.support.in_process import in_this_process
 
-TRAIN, IDEA, CONFIG, COMMANDS = section_blocks("guides/own-code-recipes.md", "Wrap a repository")
+TRAIN, IDEA, CONFIG, RUN = section_blocks("guides/own-code-recipes.md", "Wrap a repository")
 SMALL = {"dataset": {"name": "plaza", "clips": 1, "frames": 40, "size": [96, 64]}, "report": "table"}
 
 
@@ -46,10 +46,9 @@ def test_guide(tmp_path, monkeypatch, capsys):
     Path("repo/train.py").write_text(TRAIN)
     Path("idea.py").write_text(IDEA)
     Path("idea.yaml").write_text(yaml.safe_dump(yaml.safe_load(CONFIG) | SMALL))
-    for command in COMMANDS.splitlines():
-        assert main(shlex.split(command)[1:]) == 0
-    table = capsys.readouterr().out.partition(r"\begin{tabular}")[2]
-    assert "wrapped" in table and "identical" not in table
+    assert main(shlex.split(RUN.splitlines()[0].removeprefix("$ features "))) == 0
+    table = capsys.readouterr().out
+    assert "wrapped, 2 seeds" in table and "identical" not in table
     store = features.open("store")
     for seed in (0, 1):
         with store.read_named(f"plaza/wrapped {seed}", "scores") as artifact:
