@@ -29,8 +29,8 @@ EMBED = """
 def embed(clips, gain=1):
     return clips.reshape(len(clips), -1, 8).mean(1) * gain
 """
-# These need a download, a camera, a cluster or an installation.
-LEFT_OUT = re.compile(r"^(?!features)|features (watch|doctor|weights|audit|diff)|--get-data|UCF-Crime")
+# These need a download, a camera, a cluster or an installation. `my.yaml` needs a clone of a paper's code.
+LEFT_OUT = re.compile(r"^(?!features)|features (watch|doctor|weights|audit|diff)|--get-data|UCF-Crime|my\.yaml")
 # Light backends and local data. Each run gets other values, so that an export of the wrong one is noticed.
 REPLACEMENTS = {
     " --get-weights": "",
