@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import chain
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from features.errors import StoreError
 from features.store.layout import kind_of
@@ -29,10 +29,26 @@ COLUMNS = {
 }
 
 
+class VideoRow(NamedTuple):
+    """A video's values of `COLUMNS`, and feature -> the path of its file in the store."""
+
+    facts: Mapping[str, Any]
+    paths: Mapping[str, str]
+
+    def cells(self) -> dict[str, Any]:
+        """Return column -> value."""
+        return {**self.facts, **{file_column(name): path for name, path in self.paths.items()}}
+
+
+def file_column(feature: str) -> str:
+    """Name the column with a feature's files. The feature `frames` must not take that of the number of frames."""
+    return f"{feature}_file" if feature in COLUMNS else feature
+
+
 def video_rows(
     library: Library, files: Mapping[ArtifactId, Path], roots: Sequence[Manifest] | None = None
-) -> Iterator[dict[str, Any]]:
-    """Yield a row for each video that has one of these artifacts: `COLUMNS`, plus each feature's path in the store.
+) -> Iterator[VideoRow]:
+    """Yield a row for each video that has one of these artifacts.
 
     Only the videos and features in the manifests `roots` are listed; the default is all of the library's.
 
@@ -58,7 +74,7 @@ def video_rows(
             if paths:
                 facts = {name: getattr(video, name) for name in ("split", "category", "frames", "height", "width")}
                 row = {"dataset": dataset, "video": video.id, **facts, "fps": round(video.fps, 3)}
-                yield {**row, "abnormal": format_abnormal_ranges(video.labels), **paths}
+                yield VideoRow({**row, "abnormal": format_abnormal_ranges(video.labels)}, paths)
 
 
 def _group_artifacts(roots: Sequence[Manifest], files: Collection[ArtifactId]) -> dict[str, dict[str, set[ArtifactId]]]:
@@ -92,7 +108,6 @@ def format_abnormal_ranges(labels: Any) -> str:
     return " ".join(f"{first}-{last}" for first, last in ranges)
 
 
-def format_video_table(rows: Sequence[Mapping[str, Any]], kinds: Sequence[str]) -> str:
-    """Format the rows as CSV."""
-    header = [*COLUMNS, *kinds]
+def format_video_table(rows: Sequence[Mapping[str, Any]], header: Sequence[str]) -> str:
+    """Format the rows' cells as CSV."""
     return csv_table(header, ([row.get(name, "") for name in header] for row in rows), ("dataset", "video", "category"))

@@ -49,6 +49,19 @@ def test_the_table_names_every_video_and_file(published: Path) -> None:
     assert card.startswith("---\nlicense: cc0-1.0\n") and "# Walkers" in card and "| `flow` | 4 |" in card
 
 
+@pytest.mark.parametrize("others", [[], ["videos/flow"]])
+def test_the_feature_frames_leaves_the_number_of_frames_in_the_table(tmp_path, monkeypatch, others) -> None:
+    monkeypatch.chdir(tmp_path)
+    Lab(tmp_path).film().run(features={"frames": "lossless", "flow": "dis"}, models=[])
+    folder = tmp_path / "set"
+    assert main(["publish", str(folder), "videos/frames", *others]) == 0
+    with (folder / "videos.csv").open(encoding="utf-8", newline="") as file:
+        rows = list(csv.DictReader(file))
+    assert [row["frames"] for row in rows] == ["14"] * 4
+    assert all(".frames." in row["frames_file"] and (folder / row["frames_file"]).is_file() for row in rows)
+    assert "| `frames` | 4 |" in (folder / "README.md").read_text(encoding="utf-8")
+
+
 def test_every_file_has_its_checksum(published: Path) -> None:
     listed = dict(reversed(line.split("  ")) for line in (published / "SHA256SUMS").read_text().splitlines())
     present = {str(path.relative_to(published)) for path in published.rglob("*") if path.is_file()}
