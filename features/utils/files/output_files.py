@@ -44,7 +44,7 @@ class OutputFile(io.FileIO):
         return written
 
 
-def save_array(path: Path, array: np.ndarray) -> None:
+def save_array(path: Path | str, array: np.ndarray) -> None:
     """Write an npy file in place, for a folder that is discarded after an error."""
     with OutputFile(path) as file:
         np.save(file, array)
