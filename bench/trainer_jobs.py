@@ -116,11 +116,11 @@ def write_mock_trainers(work: Path, clone: Path) -> dict[str, dict[str, Any]]:
     }
 
 
-def run_features(project: Path, models: list[dict[str, Any]], cores: int = 1) -> dict[str, Any]:
+def run_features(project: Path, models: list[dict[str, Any]], cores: int = 1, work: str = "new/work") -> dict[str, Any]:
     """Run these models, with their results in `new`. Return the CPU seconds in all, and each rule's usage."""
     config = SETTINGS | {"models": models, "weights": str(project.parent / "weights")}
     if models:
-        config |= {"store": ["new/store", "store"], "work": "new/work"}
+        config |= {"store": ["new/store", "store"], "work": work}
     (project / "config.yaml").write_text(json.dumps(config))
     (project / "site").mkdir(exist_ok=True)
     (project / "site/sitecustomize.py").write_text(USAGE_LOG)
@@ -193,12 +193,13 @@ def measure_dataset(project: Path, videos: int, channels: int, entries: dict[str
     return result | {"search_seconds_per_folder": round((time.process_time() - start) / videos, 6)}
 
 
-def measure_two_cores(project: Path, entry: dict[str, Any]) -> float:
-    """Return the wall time of the export on two cores, relative to one."""
+def measure_two_cores(project: Path, entry: dict[str, Any], place: Path) -> float:
+    """Return the wall time of the export to a work folder in `place` on two cores, relative to one."""
     seconds = []
     for cores in (2, 1):
         shutil.rmtree(project / "new")
-        seconds.append(run_features(project, [entry], cores)["jobs"]["export"]["wall_seconds"])
+        with tempfile.TemporaryDirectory(dir=place) as work:
+            seconds.append(run_features(project, [entry], cores, work)["jobs"]["export"]["wall_seconds"])
     return round(seconds[0] / seconds[1], 2)
 
 
@@ -213,7 +214,9 @@ def main() -> None:
         work.mkdir(exist_ok=True)
         entries = write_mock_trainers(work, args.clone.resolve())
         results = {name: measure_dataset(work / name, *shape, entries) for name, shape in DATASETS.items()}
-        two_cores = measure_two_cores(work / "many videos", entries["repository"])
+        two_cores = measure_two_cores(work / "many videos", entries["repository"], work)
+        # Both jobs wait for one disk. This shows how much of the ratio is the disk's.
+        in_memory = measure_two_cores(work / "many videos", entries["repository"], Path("/dev/shm"))
 
     many_videos, many_channels = results.values()
     per_video, _, per_crop = (many_channels[name]["export"]["cpu_seconds"] for name in entries)
@@ -225,6 +228,7 @@ def main() -> None:
         "disk": round(1 + TRAININGS * own_mb / shared_mb, 3),
         "file_per_crop": round(per_crop / per_video, 2),
         "two_cores": two_cores,
+        "two_cores_in_memory": in_memory,
     }
     save("trainer_jobs", {"datasets": results, "targets": targets})
     print(targets)
