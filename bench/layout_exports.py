@@ -39,7 +39,7 @@ from features.pipeline.state.run_model import missing_exports
 from features.store.library import Library
 
 MAX_RATIO = 1.1
-REPEATS = 3
+REPEATS = 11  # the lowest of three short times still varies by a third on a virtual machine
 PEOPLE = 4  # in each frame
 VIDEO_FRAMES = {"train/a": 170, "test/b": 230, "test/c": 190}
 TEST_VIDEOS = [video for video in VIDEO_FRAMES if video.startswith("test")]
