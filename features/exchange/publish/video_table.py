@@ -8,10 +8,13 @@ from typing import Any, NamedTuple
 from features.errors import StoreError
 from features.store.layout import kind_of
 from features.store.library import Library
+from features.store.lookup.video_metadata import VideoMetadata
 from features.store.manifest import Manifest
 from features.store.sharing.copying import ArtifactId
 from features.utils.text.quoting import csv_table
 
+# Dataset -> feature -> its artifacts.
+ArtifactsByDataset = dict[str, dict[str, set[ArtifactId]]]
 # Column -> its Croissant type and description.
 COLUMNS = {
     "dataset": ("sc:Text", "dataset name"),
@@ -55,31 +58,51 @@ def video_rows(
     Raises NotStored if a video has no metadata in the store, and StoreError if a config's videos are outdated.
     """
     roots = library.roots if roots is None else roots
-    wanted = _group_artifacts(roots, files)
-    with_metadata = {dataset for manifest in library.roots for dataset, facts in manifest.facts.items() if facts}
-    covered = {artifact for dataset in with_metadata & wanted.keys() for artifact in chain(*wanted[dataset].values())}
-    for dataset, by_feature in wanted.items():
-        if dataset not in with_metadata and covered.issuperset(chain(*by_feature.values())):
-            continue  # an earlier release stored the same videos under another dataset name
+    for dataset, by_feature in _without_aliases(library, _group_artifacts(roots, files)).items():
         if outdated := next((each for each in library._listings(dataset) if each.change), None):
             raise StoreError(outdated.outdated_message(outdated.change))  # it may name videos that were withdrawn
         for video in library.dataset(dataset).videos:
-            feature_names = [
-                name for name in by_feature if any(manifest.key(dataset, video.id, name) for manifest in roots)
-            ]
-            artifacts = {name: (kind_of(name), library.key(dataset, video.id, name) or "") for name in feature_names}
-            paths = {
-                name: store_relative_path(files[artifact]) for name, artifact in artifacts.items() if artifact in files
-            }
-            if paths:
-                facts = {name: getattr(video, name) for name in ("split", "category", "frames", "height", "width")}
-                row = {"dataset": dataset, "video": video.id, **facts, "fps": round(video.fps, 3)}
-                yield VideoRow({**row, "abnormal": format_abnormal_ranges(video.labels)}, paths)
+            names = [name for name in by_feature if any(manifest.key(dataset, video.id, name) for manifest in roots)]
+            if paths := _feature_paths(library, dataset, video.id, names, files):
+                yield VideoRow(_video_facts(dataset, video), paths)
 
 
-def _group_artifacts(roots: Sequence[Manifest], files: Collection[ArtifactId]) -> dict[str, dict[str, set[ArtifactId]]]:
+def _without_aliases(library: Library, wanted: ArtifactsByDataset) -> ArtifactsByDataset:
+    """Leave out a dataset without metadata if those with metadata have all its artifacts. It is their other name."""
+    with_metadata = {dataset for manifest in library.roots for dataset, facts in manifest.facts.items() if facts}
+    covered = {artifact for dataset in with_metadata & wanted.keys() for artifact in chain(*wanted[dataset].values())}
+    return {
+        dataset: by_feature
+        for dataset, by_feature in wanted.items()
+        if dataset in with_metadata or not covered.issuperset(chain(*by_feature.values()))
+    }
+
+
+def _feature_paths(
+    library: Library, dataset: str, video: str, names: Sequence[str], files: Mapping[ArtifactId, Path]
+) -> dict[str, str]:
+    """Return feature -> the path of a video's artifact, for those of these features that are among the `files`."""
+    artifacts = {name: (kind_of(name), library.key(dataset, video, name) or "") for name in names}
+    return {name: store_relative_path(files[artifact]) for name, artifact in artifacts.items() if artifact in files}
+
+
+def _video_facts(dataset: str, video: VideoMetadata) -> dict[str, Any]:
+    return {
+        "dataset": dataset,
+        "video": video.id,
+        "split": video.split,
+        "category": video.category,
+        "frames": video.frames,
+        "fps": round(video.fps, 3),
+        "height": video.height,
+        "width": video.width,
+        "abnormal": format_abnormal_ranges(video.labels),
+    }
+
+
+def _group_artifacts(roots: Sequence[Manifest], files: Collection[ArtifactId]) -> ArtifactsByDataset:
     """Group these artifacts by dataset and feature."""
-    grouped: dict[str, dict[str, set[ArtifactId]]] = {}
+    grouped: ArtifactsByDataset = {}
     for manifest in roots:
         for dataset, listed in manifest.features.items():
             for name, keys in listed.items():
