@@ -20,6 +20,8 @@ OPENCV = "opencv-contrib-python-headless"
 TVL1, BACKGROUND_SUBTRACTOR = "optflow.DualTVL1OpticalFlow", "bgsegm.createBackgroundSubtractorMOG"
 REPLACE_ONNXRUNTIME = "run pip uninstall -y onnxruntime onnxruntime-gpu && pip install"
 LAST_ONNXRUNTIME_FOR_CUDA12 = "1.26.0"
+# The extra `cuda` has cuRAND, which torch does not bring. `cudnn` has cuDNN and, through it, cuBLAS.
+ONNXRUNTIME_WITH_CUDA = "onnxruntime-gpu[cuda,cudnn]"
 
 
 def installed_version(package: str) -> str:
@@ -108,10 +110,14 @@ def onnxruntime_has_cuda(user: str) -> bool:
 
 def onnxruntime_remedy(gpu: bool = False) -> str:
     """Return the advice that leaves one onnxruntime: the GPU build if `gpu` is set or the user has installed it."""
-    package = _pinned("onnxruntime-gpu" if gpu or installed_version("onnxruntime-gpu") else "onnxruntime")
-    if package == "onnxruntime-gpu" and "+cu12" in installed_version("torch"):
-        package += f"=={LAST_ONNXRUNTIME_FOR_CUDA12}"
-    return f"{REPLACE_ONNXRUNTIME} {package}"
+    release = installed_version("onnxruntime-gpu")
+    if not (gpu or release):
+        return f"{REPLACE_ONNXRUNTIME} {_pinned('onnxruntime')}"
+
+    if "+cu12" in installed_version("torch"):
+        release = LAST_ONNXRUNTIME_FOR_CUDA12
+    requirement = f"{ONNXRUNTIME_WITH_CUDA}=={release}".removesuffix("==")
+    return f'{REPLACE_ONNXRUNTIME} "{requirement}"'
 
 
 def _pinned(package: str) -> str:

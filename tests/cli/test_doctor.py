@@ -178,7 +178,7 @@ def test_onnxruntime_without_cuda_is_broken_only_with_a_gpu(monkeypatch: pytest.
     assert doctor.check_onnxruntime().says == "a test model ran on cpu"
     monkeypatch.setattr(devices, "gpu_count", lambda: 1)
     check = doctor.check_onnxruntime()
-    assert check.state == "broken" and "install onnxruntime-gpu" in check.says
+    assert check.state == "broken" and 'install "onnxruntime-gpu[cuda,cudnn]' in check.says
 
 
 def test_a_version_outside_the_bounds_gets_the_tested_one(monkeypatch: pytest.MonkeyPatch) -> None:

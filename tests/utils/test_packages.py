@@ -16,6 +16,7 @@ from features.utils import _packages
 
 OPENCV = "run pip install --force-reinstall --no-deps opencv-contrib-python-headless"
 ONNXRUNTIME = "run pip uninstall -y onnxruntime onnxruntime-gpu && pip install "
+GPU_BUILD = "onnxruntime-gpu[cuda,cudnn]"
 
 
 def recipes(**entries):
@@ -67,7 +68,7 @@ def test_an_emptied_onnxruntime_counts_as_missing(installed, monkeypatch):
     installed["onnxruntime-gpu"] = "1.26.0"
     monkeypatch.setitem(sys.modules, "onnxruntime", ModuleType("onnxruntime"))
     assert checks.package_problem(recipes(boxes="motion")) == ""
-    assert checks.package_problem(recipes(boxes="yolo")).endswith(f"{ONNXRUNTIME}onnxruntime-gpu==1.26.0")
+    assert checks.package_problem(recipes(boxes="yolo")).endswith(f'{ONNXRUNTIME}"{GPU_BUILD}==1.26.0"')
 
 
 def test_device_auto_gets_a_notice_of_an_overwritten_gpu_build(installed, monkeypatch):
@@ -81,5 +82,6 @@ def test_device_auto_gets_a_notice_of_an_overwritten_gpu_build(installed, monkey
 
 def test_the_remedy_fits_the_cuda_version_of_torch(installed, project):
     installed["torch"] = "2.13.0+cu126"
-    requirement = _packages.onnxruntime_remedy(gpu=True).removeprefix(ONNXRUNTIME)
+    installed["onnxruntime-gpu"] = "1.32.0"  # for CUDA 13
+    requirement = _packages.onnxruntime_remedy(gpu=True).removeprefix(ONNXRUNTIME).strip('"')
     assert f"\n{requirement};" in (project / "requirements/torch-cuda12.in").read_text()

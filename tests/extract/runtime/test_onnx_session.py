@@ -13,10 +13,7 @@ CUDA, CPU = "CUDAExecutionProvider", "CPUExecutionProvider"
 # Available providers -> the reason the session runs only on the CPU.
 WITHOUT_GPU = {
     (CPU,): "onnxruntime has no CUDA support for net.onnx; run pip uninstall -y onnxruntime onnxruntime-gpu && ",
-    (
-        CUDA,
-        CPU,
-    ): "onnxruntime supports CUDA but failed to load it for net.onnx; install the versions of CUDA and cuDNN that",
+    (CUDA, CPU): "onnxruntime supports CUDA but failed to load it for net.onnx; see onnxruntime's own message",
 }
 
 
