@@ -28,7 +28,7 @@ dependencies:
       - donfig==0.8.1.post1
       - dpath==2.2.0
       - fastjsonschema==2.23.0
-      - filelock==4.7.0
+      - filelock==4.8.0
       - fonttools==4.69.1
       - fsspec==2027.1.0
       - ftfy==6.3.1
@@ -141,19 +141,20 @@ dependencies:
       - cuda-pathfinder==1.10.2 ; python_full_version < '3.15' and sys_platform == 'linux'
       - cuda-toolkit==13.2.2 ; sys_platform == 'linux'
       - flatbuffers==26.12.11
-      - nvidia-cublas==13.4.3.11 ; sys_platform == 'linux'
+      - nvidia-cublas==13.4.3.11 ; sys_platform != 'darwin'
       - nvidia-cuda-cccl==13.3.5.0.6 ; sys_platform == 'linux'
       - nvidia-cuda-cupti==13.2.86 ; (platform_machine == 'aarch64' or platform_machine == 'x86_64') and sys_platform == 'linux'
-      - nvidia-cuda-nvrtc==13.2.86 ; sys_platform == 'linux'
-      - nvidia-cuda-runtime==13.2.86 ; (platform_machine == 'aarch64' or platform_machine == 'x86_64') and sys_platform == 'linux'
-      - nvidia-cudnn-cu13==9.28.1.4 ; sys_platform == 'linux'
-      - nvidia-cufft==12.2.0.57 ; (platform_machine == 'aarch64' or platform_machine == 'x86_64') and sys_platform == 'linux'
+      - nvidia-cuda-nvrtc==13.2.86 ; sys_platform != 'darwin'
+      - nvidia-cuda-runtime==13.2.86 ; sys_platform != 'darwin'
+      - nvidia-cudnn-cu13==9.28.1.4 ; sys_platform != 'darwin'
+      - nvidia-cufft==12.2.0.57 ; sys_platform != 'darwin'
       - nvidia-cufile==1.17.1.22 ; (platform_machine == 'aarch64' or platform_machine == 'x86_64') and sys_platform == 'linux'
+      - nvidia-curand==10.4.5.76 ; sys_platform != 'darwin'
       - nvidia-cusolver==12.2.0.11 ; sys_platform == 'linux'
       - nvidia-cusparse==12.7.10.12 ; sys_platform == 'linux'
       - nvidia-cusparselt-cu13==0.8.1.post1 ; sys_platform == 'linux'
       - nvidia-nccl-cu13==2.32.3 ; sys_platform == 'linux'
-      - nvidia-nvjitlink==13.5.79 ; sys_platform == 'linux'
+      - nvidia-nvjitlink==13.5.79 ; sys_platform != 'darwin'
       - nvidia-nvshmem-cu13==3.8.0 ; sys_platform == 'linux'
       - nvidia-nvtx==13.2.86 ; (platform_machine == 'aarch64' or platform_machine == 'x86_64') and sys_platform == 'linux'
       - onnxruntime==1.32.0 ; sys_platform == 'darwin'

@@ -32,7 +32,7 @@ dependencies:
       - donfig==0.8.1.post1
       - dpath==2.2.0
       - fastjsonschema==2.23.0
-      - filelock==4.7.0
+      - filelock==4.8.0
       - fonttools==4.69.1
       - fsspec==2027.1.0
       - ftfy==6.3.1
