@@ -24,6 +24,7 @@ from features.errors import ConfigError, FeaturesError, PackageMissing
 from features.installation import workflow_folder
 from features.utils._packages import (
     TVL1,
+    import_onnxruntime,
     installed_version,
     onnxruntime_has_cuda,
     onnxruntime_remedy,
@@ -285,14 +286,22 @@ def _cudnn_version() -> str:
 
 
 def check_onnxruntime() -> DoctorCheck:
-    """Check that onnxruntime runs a model on each GPU that torch sees, or else on the CPU."""
+    """Check that onnxruntime runs a model on each GPU that torch sees, or else on the CPU.
+
+    A login node has no GPU to fail on, so this also checks the installation that its jobs will use.
+    """
     import numpy as np
 
     from features.extract.feature import Machine
+    from features.extract.runtime.cuda_libraries import load_cuda_libraries
     from features.extract.runtime.devices import gpu_count
     from features.extract.runtime.onnx_session import open_session, run_session
 
     has_cuda = onnxruntime_has_cuda("the pipeline")
+    if has_cuda and (missing := load_cuda_libraries(import_onnxruntime("the pipeline"))):
+        problem = f"it cannot load {', '.join(missing)}, so ONNX networks cannot use a GPU"
+        return DoctorCheck("onnxruntime at work", "broken", f"{problem}; {onnxruntime_remedy(gpu=True)}")
+
     example = importlib.import_module("onnxruntime.datasets").get_example("mul_1.onnx")
     name = "ONNX networks"
     gpus = gpu_count() if importlib.util.find_spec("torch") else 0
@@ -302,7 +311,7 @@ def check_onnxruntime() -> DoctorCheck:
             run_session(open_session(example, name, Machine(device)), name, {"X": np.ones((3, 2), np.float32)})
     except FeaturesError as error:
         return DoctorCheck("onnxruntime at work", "broken", str(error))
-    if installed_version("onnxruntime-gpu") and not has_cuda:  # a login node has no GPU to fail on
+    if installed_version("onnxruntime-gpu") and not has_cuda:
         return DoctorCheck("onnxruntime at work", "note", f"it has overwritten onnxruntime-gpu; {onnxruntime_remedy()}")
     return DoctorCheck("onnxruntime at work", "ok", f"a test model ran on {', '.join(targets)}")
 
