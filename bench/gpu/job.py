@@ -40,6 +40,8 @@ def requested_cores(settings: Settings, config: Config, feature: str) -> int:
     """Return the cores that a first run's job requests on a cluster, as far as this machine has them."""
     if settings.cores:
         return settings.cores
+    if not settings.on_gpu:
+        return 1
     recipe = resolve(config, "folder").feature(feature)
     needed = measured_rates(config.work, update_cache=False).cores(recipe)
     return min(max(FEEDING_CORES, needed), usable_cores())

@@ -81,8 +81,11 @@ class Stage:
                 if self.expected is None:
                     self.expected = self.read_stored(Store(folder / "0"), job.key(video))
 
+        # The probe for missed people costs the same in every video, and would dominate short ones.
+        videos = self.videos[-1:] if self.feature == "boxes" else self.videos
+
         def measure() -> Row:
-            row = self.measure(job.write_all, at_once, self.settings.sizes.stage_seconds)
+            row = self.measure(job.write_all, videos, at_once, self.settings.sizes.stage_seconds)
             job.close()
             return row | {"batch": job.work.machine.batch, "rows_of_first_video": len(self.expected)}
 
@@ -98,7 +101,7 @@ class Stage:
             return np.array(artifact["flow" if self.feature == "flow" else "features"][:])
 
     def prepare_plain(self, write_all: WriteAll) -> Callable[[], Row]:
-        measure = partial(self.measure, write_all, 1, PEER_TIME * self.settings.sizes.stage_seconds)
+        measure = partial(self.measure, write_all, self.videos, 1, PEER_TIME * self.settings.sizes.stage_seconds)
         if isinstance(self.script, OnnxScript):
             # Its session starts in its turn: it searches for algorithms, and its memory must not count as ours.
             return lambda: self.compare(write_all) | measure()
@@ -117,15 +120,15 @@ class Stage:
             return errors(np.sort(found, axis=0), np.sort(self.expected, axis=0))
         return errors(found, self.expected)
 
-    def measure(self, write_all: WriteAll, at_once: int, seconds: float) -> Row:
+    def measure(self, write_all: WriteAll, videos: Sequence[Footage], at_once: int, seconds: float) -> Row:
         """Time more and more videos, until they take long enough."""
         confine(self.cores)
         release_memory(self.settings)
 
-        row = self.time_videos(write_all, self.videos[:1] * at_once)
+        row = self.time_videos(write_all, [videos[0]] * at_once)
         while row["seconds"] < LONG_ENOUGH * seconds:
             frames = max(row["frames_per_second"] * seconds, 2 * row["frames"])
-            row = self.time_videos(write_all, choose_videos(self.videos, frames, at_once))
+            row = self.time_videos(write_all, choose_videos(videos, frames, at_once))
         return row | {"cores": self.cores} | peak_memory(self.settings)
 
     def time_videos(self, write_all: WriteAll, videos: Sequence[Footage]) -> Row:
