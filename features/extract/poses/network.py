@@ -60,16 +60,34 @@ class PoseNetwork:
         self._colour = recipe.colour
         self._mean, self._std = (np.array(values, np.float32) for values in (recipe.mean, recipe.std))
 
+    @property
+    def on_gpu(self) -> bool:
+        """Whether the session is on a GPU. Its first run may move it to the CPU."""
+        return "CUDAExecutionProvider" in self.session.get_providers()
+
     def batch(self, wished: int) -> int:
         """Return the batch size: the file's fixed size, or `wished` if it is dynamic."""
         return self._fixed_batch or wished
 
-    def run(self, images: np.ndarray) -> list[np.ndarray]:
+    def has_independent_rows(self, size: int) -> bool:
+        """Test whether an image's outputs have the same bits anywhere in a batch of `size`, and beside other images.
+
+        cuDNN and cuBLAS do not promise that, and a dynamically quantised network scales by the whole batch.
+        """
+        noise = np.random.default_rng(0).integers(0, 256, (self.height, self.width, 3), np.uint8)
+        dim = noise // 2
+        repeated = self.run(np.stack([dim] * size))
+        mixed = self.run(np.stack([dim, noise][:size]), size)
+        return all((rows == other[0]).all() for rows, other in zip(repeated, mixed, strict=True))
+
+    def run(self, images: np.ndarray, size: int = 0) -> list[np.ndarray]:
         """Run the network on uint8 (n, height, width, 3) RGB images, n <= `batch`, and return all outputs.
+
+        A dynamic batch is padded to `size`.
 
         Raises WeightsError if an output does not have n rows, or has values that are not finite.
         """
-        outputs = run_padded(self.session, self.name, self._preprocess(images))
+        outputs = run_padded(self.session, self.name, self._preprocess(images), size)
         if not all(np.isfinite(output).all() for output in outputs):
             raise WeightsError(f"{self.name} outputs values that are not finite; export it again in float32")
         return outputs

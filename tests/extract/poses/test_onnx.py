@@ -6,6 +6,7 @@ from typing import Any
 from unittest.mock import Mock
 
 import numpy as np
+import onnxruntime
 import pytest
 from onnx import TensorProto, helper
 
@@ -115,17 +116,66 @@ def test_batches_span_frames(tmp_path):
         np.testing.assert_allclose(person[0, :2], spot_position(number), atol=1.5)
 
 
-def test_a_gpu_gets_full_batches_and_the_same_joints(tmp_path, monkeypatch):
-    heatmap_net(tmp_path / "net.onnx")
-    backend = estimator(tmp_path)
-    boxes = [np.float32([spot_box(number)[:5]] * 3) for number in range(3)]
-    expected = backend.persons(spots(3), boxes)
+def estimator_on_mock_gpu(folder, monkeypatch):
+    monkeypatch.setattr("onnxruntime.InferenceSession.get_providers", lambda session: ["CUDAExecutionProvider"])
+    return recipe(folder, mean=(9, 9, 9)).load(Machine(batch=16))
 
-    joints = Mock(wraps=backend.joints)
-    monkeypatch.setattr(backend, "joints", joints)
-    monkeypatch.setattr(backend.network.session, "get_providers", lambda: ["CUDAExecutionProvider"])
-    np.testing.assert_array_equal(backend.persons(spots(3), boxes), expected)
-    assert [call.args[0].shape for call in joints.call_args_list] == [(8, 64, 48, 3)] * 2
+
+def poses_and_batches(backend, counts, monkeypatch, frames=slice(None)):
+    """Return the bytes of each frame's poses, and the network's inputs, for frames with these numbers of people."""
+    pixels = np.random.default_rng(0).integers(0, 256, (len(counts), 96, 128, 3), np.uint8)[frames]
+    boxes = Boxes([[spot_box(person) for person in range(count)] for count in counts[frames]])
+    run = Mock(wraps=backend.network.session.run)
+    with monkeypatch.context() as patch:
+        patch.setattr(backend.network.session, "run", run)
+        poses = [rows.tobytes() for rows, _ in backend.poses(ArrayVideo(pixels, upstream={"boxes": boxes}))]
+    return poses, [call.args[1]["image"] for call in run.call_args_list]
+
+
+@pytest.mark.parametrize(
+    ("counts", "cpu_batches", "gpu_batches"),
+    [
+        ([1] * 64, [16] * 4, [64]),
+        ([5] * 32, [64, 16] * 2, [64] * 3),
+        ([0] * 20 + [3, 0, 70] + [0] * 30 + [1, 0], [64, 9, 1], [64] * 2),
+        ([0] * 20, [], []),
+    ],
+)
+def test_a_gpu_gets_full_batches_and_the_same_poses(tmp_path, monkeypatch, counts, cpu_batches, gpu_batches):
+    heatmap_net(tmp_path / "net.onnx")
+    backend = recipe(tmp_path, mean=(9, 9, 9)).load(Machine(batch=16))
+    expected, batches = poses_and_batches(backend, counts, monkeypatch)
+    assert [len(batch) for batch in batches] == cpu_batches
+
+    poses, batches = poses_and_batches(estimator_on_mock_gpu(tmp_path, monkeypatch), counts, monkeypatch)
+    assert poses == expected
+    assert [len(batch) for batch in batches] == gpu_batches
+
+    is_blank = [not crop.any() for batch in batches for crop in batch]  # so they were added after normalisation
+    assert is_blank == [False] * sum(counts) + [True] * (sum(gpu_batches) - sum(counts))
+
+
+@pytest.mark.parametrize(
+    ("offset", "batch_count"),
+    [
+        pytest.param(lambda images: 0, 1, id="independent"),
+        pytest.param(lambda images: np.arange(len(images), dtype=np.float32)[:, None, None, None], 3, id="position"),
+        pytest.param(lambda images: images.max(), 3, id="neighbours"),
+    ],
+)
+def test_segments_equal_the_whole_video_on_a_gpu(tmp_path, monkeypatch, offset, batch_count):
+    def run_with_offset(session, names, inputs, run=onnxruntime.InferenceSession.run):
+        return [output + offset(inputs["image"]) for output in run(session, names, inputs)]
+
+    heatmap_net(tmp_path / "net.onnx")
+    monkeypatch.setattr("onnxruntime.InferenceSession.run", run_with_offset)
+    backend = estimator_on_mock_gpu(tmp_path, monkeypatch)
+    whole, batches = poses_and_batches(backend, [1] * 40, monkeypatch)
+    assert [len(batch) for batch in batches] == [64] * batch_count
+
+    first, _ = poses_and_batches(backend, [1] * 40, monkeypatch, slice(16))
+    second, _ = poses_and_batches(backend, [1] * 40, monkeypatch, slice(16, None))
+    assert first + second == whole
 
 
 @pytest.mark.parametrize(("options", "left", "top", "cell"), [({}, 8, 14, 10), ({"padding": 1.5}, -4, -2, 12)])
