@@ -2,6 +2,7 @@
 
 import itertools
 import logging
+import multiprocessing
 import os
 import signal
 from contextlib import suppress
@@ -38,6 +39,7 @@ class Counting(Model):
             error.key = "abc"
             raise error
         out.note(earlier_calls=next(CALLS), pixels=sum(mask.sum() for mask in videos[0].truth.masks()))
+        out.note(workers=multiprocessing.get_start_method())
         logging.getLogger("features").warning("counted")
         report_fraction(1)
 

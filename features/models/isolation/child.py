@@ -29,6 +29,7 @@ from features.user_code.failures import original_traceback, plugin_error
 from features.user_code.provenance import code_metadata
 from features.user_code.running.output import flush_open_files, output_to
 from features.utils.process.interrupts import remembering_interrupts, unless_interrupted
+from features.utils.process.start_method import fork_by_default
 from features.utils.process.system import reports_out_of_memory
 
 
@@ -103,6 +104,7 @@ def main(descriptor: int) -> None:
     os.set_inheritable(descriptor, False)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     atexit.register(flush_open_files)
+    fork_by_default()
     channel = Channel(connection := Connection(descriptor))
     try:
         with remembering_interrupts(), unless_interrupted():

@@ -29,6 +29,7 @@ from features.user_code.failures import original_traceback, plugin_error
 from features.user_code.import_path import planned_path
 from features.user_code.running.output import flush_open_files
 from features.utils.process.interrupts import REASONS, raise_if_interrupted, remembering_interrupts, unless_interrupted
+from features.utils.process.start_method import fork_by_default
 from features.utils.startup import program_imports
 from features.video.decoder import kill_borrowed_decoders
 
@@ -93,6 +94,7 @@ def run_job(snakemake: Any, work: Callable[[Job], Receipt], preload: Callable[[J
     In a job that models share, each model's `work` runs in a forked process. `preload` is called once before.
     """
     signal.signal(signal.SIGTERM, _handle_sigterm)
+    fork_by_default()
 
     # Receipts are at PLAN/receipts/RULE/BATCH.json, logs at PLAN/logs/RULE/BATCH.log.
     log = Path(snakemake.log[0])

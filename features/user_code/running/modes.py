@@ -1,4 +1,4 @@
-"""The modes of torch and NumPy that change results, such as autocast. Each piece of the user's code has its own.
+"""The modes of libraries that change results, such as torch's autocast. Each piece of the user's code has its own.
 
 `compute`, `watch` and `verify` call several functions in one process. They stay in the caller's thread, so that a
 debugger, signal handlers and Ctrl-C work as in a script.
@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from features.user_code.object_graph.nodes import loaded_torch
+from features.utils.process import start_method
 
 
 class Mode(NamedTuple):
@@ -67,7 +68,11 @@ def _in_inference_mode() -> bool:
 def _modes(torch: Any, on_gpu: bool) -> dict[str, Mode]:
     """List the modes in the order in which they must be set. On a GPU, `fresh_precision` controls the precision."""
     errors = {"divide": "warn", "over": "warn", "under": "ignore", "invalid": "warn"}
-    modes = {"errors": Mode(np.geterr, lambda value: np.seterr(**value), errors)}
+    modes = {
+        "errors": Mode(np.geterr, lambda value: np.seterr(**value), errors),
+        "default start method": _attribute(start_method.CONTEXT, "_default_context", start_method.DEFAULT),
+        "chosen start method": _attribute(start_method.CONTEXT, "_actual_context", None),
+    }
     if torch:
         modes |= _general_modes(torch) | _autocast_modes(torch)
     if torch and not on_gpu:

@@ -33,16 +33,6 @@ def repair_clip_loader(file: str) -> Replace:
     return Replace("Setuptools has dropped pkg_resources, and torch 2.16 has dropped torch.jit.load", file, texts)
 
 
-def fork_workers(*programs: str) -> Replace:
-    """Let the loaders' workers share the dataset that these programs hold in memory. One may import another."""
-    fork = 'import multiprocessing; multiprocessing.set_start_method("fork", force=True)'
-    return Replace(
-        "From Python 3.14 on, each worker of its loaders would need its own copy of the dataset, in every epoch",
-        programs,
-        {"if __name__": f"{fork}\nif __name__"},
-    )
-
-
 def numpy_int(*files: str) -> Replace:
     """Replace the removed alias `np.int` by the built-in `int`."""
     return Replace("NumPy 1.24 has dropped np.int", files, {"np.int": "int"})

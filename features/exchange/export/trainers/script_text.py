@@ -22,6 +22,7 @@ from features.exchange.export.trainers.steps import (
     Scores,
     Step,
 )
+from features.utils.process.start_method import SITE_CODE, SITE_FILE
 from features.utils.text.formatting import printable
 from features.utils.text.quoting import quote_shell
 
@@ -71,6 +72,13 @@ git checkout --quiet {commit}
 echo "Working in $PWD"
 export MPLBACKEND=Agg  # plots must not open a window
 """
+_FORK_WORKERS = f"""
+# From Python 3.14 on, a loader's workers would miss the program's settings, and each need a copy of the dataset.
+mkdir .git/python
+cat > .git/python/{SITE_FILE} << 'END'
+{SITE_CODE}END
+export PYTHONPATH="$PWD/.git/python${{PYTHONPATH:+:$PYTHONPATH}}"
+"""
 # The trainer's environment may have Python 3.5. `np.savez` would reject a video that is named `file`.
 _SPLIT_ROW = """\
 import csv, io, sys, zipfile
@@ -102,7 +110,7 @@ def script_text(script: Script) -> str:
     if script.obstacle:
         return f"#!/usr/bin/env bash\nprintf '%s\\n' {_quote(script.obstacle)} >&2\nexit 1\n"
 
-    body = _join(_format_steps(script))
+    body = _FORK_WORKERS + _join(_format_steps(script))
     conditions = [each.condition(script.code.parent) for step in script.select(FurtherExport) for each in step.expected]
     start = _START.format(
         name=script.name,

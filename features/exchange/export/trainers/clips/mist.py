@@ -21,7 +21,7 @@ from features.exchange.export.trainers.clips.shared.named_lists import (
     write_test_order,
 )
 from features.exchange.export.trainers.clips.shared.requirements import count_pairs, require_both_kinds
-from features.exchange.export.trainers.repairs import fork_workers, keep_given_gpu
+from features.exchange.export.trainers.repairs import keep_given_gpu
 from features.exchange.export.trainers.score_order import SCORE_ORDER_NAME
 from features.exchange.export.trainers.steps import (
     SAVE_SCORES,
@@ -45,7 +45,7 @@ FIRST_STAGE = "stage1training"
 SCRIPT = "train_MIL_Generator.py"
 USUAL_PAIRS = 40
 PART_CLIPS = 7
-_REPAIRS = [keep_given_gpu(f"{FIRST_STAGE}/{SCRIPT}", "args.gpu"), fork_workers(f"{FIRST_STAGE}/{SCRIPT}")]
+_REPAIRS = [keep_given_gpu(f"{FIRST_STAGE}/{SCRIPT}", "args.gpu")]
 
 
 def write_mist_labels(export: ClipExport) -> list[str]:

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from features.exchange.export.trainers.cubes.dataset import CubeDataset, is_abnormal, require_cubes, require_labels
-from features.exchange.export.trainers.repairs import UNSAFE_LOADING, fork_workers, numpy_int
+from features.exchange.export.trainers.repairs import UNSAFE_LOADING, numpy_int
 from features.exchange.export.trainers.steps import (
     KEEP_LAST,
     SAVE_SCORES,
@@ -29,7 +29,6 @@ _RETRIEVE = (
 _REPAIRS: list[Replace | Environment] = [
     UNSAFE_LOADING,
     numpy_int("datasets/dataset.py"),
-    fork_workers("ml_memAE_sc_train.py", "train.py", "finetune.py", "eval.py"),
     Replace(
         "It needs only one function of edflow, which requires Pillow 6",
         "models/vunet.py",

@@ -15,7 +15,7 @@ from features.exchange.export.trainers.poses.layout import (
     split_by_track,
     write_lists,
 )
-from features.exchange.export.trainers.repairs import ONE_LIGHTNING_PROCESS, fork_workers
+from features.exchange.export.trainers.repairs import ONE_LIGHTNING_PROCESS
 from features.exchange.export.trainers.steps import (
     SAVE_SCORES,
     SCORES_FILE,
@@ -69,7 +69,7 @@ def _repairs(name: str) -> list[Replace | Environment]:
         "utils/data.py",
         {"in folder_names:": "in sorted(folder_names):", "in csv_file_names:": "in sorted(csv_file_names):"},
     )
-    return [verbose, in_order, fork_workers(f"train_{name}.py", f"eval_{name}.py"), ONE_LIGHTNING_PROCESS]
+    return [verbose, in_order, ONE_LIGHTNING_PROCESS]
 
 
 def _longest_training_track(export: PoseExport) -> int:

@@ -18,7 +18,7 @@ from features.exchange.export.trainers.poses.layout import (
     score_steps,
     write_lists,
 )
-from features.exchange.export.trainers.repairs import fork_workers, numpy_int
+from features.exchange.export.trainers.repairs import numpy_int
 from features.exchange.export.trainers.steps import (
     SAVE_SCORES,
     SCORES_FILE,
@@ -41,7 +41,6 @@ WINDOWS = (24, 20, 16, 12, 8, 4)
 TRAINING_STRIDE = 6
 MAX_MISSING_FRAMES = 2
 _REPAIRS = [
-    fork_workers("train_eval.py"),
     numpy_int("dataset.py", "utils/pose_utils.py"),
     Replace("Matplotlib 3.8 has dropped this style", "utils/pose_utils.py", {"seaborn-ticks": "default"}),
 ]
