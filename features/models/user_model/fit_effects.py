@@ -12,6 +12,7 @@ import logging
 import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import PurePath
@@ -24,7 +25,7 @@ from features.extract.user_code import UserCode
 from features.store.arrays.specs import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 from features.user_code.object_graph.difference import Difference, has_lost_part
-from features.user_code.object_graph.nodes import SCALARS, describe_place, find_lost_value
+from features.user_code.object_graph.nodes import SCALARS, LostValueError, describe_place, find_lost_value
 from features.user_code.object_graph.patch import Patch
 from features.utils.text.formatting import format_size, printable
 from features.utils.text.layout import and_more
@@ -48,6 +49,23 @@ class NotRestored(UserCodeError):
 
     def __str__(self) -> str:
         return Exception.__str__(self)  # shortening would cut its remedy. The error that it quotes is limited already
+
+
+class NotRebuilt(UserCodeError):
+    """The stored objects do not fit their classes any more, as after a library has dropped or changed one."""
+
+
+@contextmanager
+def _rebuilding(code: UserCode) -> Iterator[None]:
+    """Raise NotRebuilt for a mismatch in the block. An error of the machine, such as one of CUDA, passes."""
+    try:
+        yield
+    except LostValueError:
+        raise
+    except (ImportError, AttributeError, LookupError, TypeError, ValueError) as error:
+        reason = f"{type(error).__name__}: {error}"
+        problem = f"the stored model of {code.where} cannot be rebuilt with the installed libraries ({reason})"
+        raise NotRebuilt._with_remedy(problem, "to train it again, raise its 'version' and run its config") from error
 
 
 @dataclass(frozen=True)
@@ -94,15 +112,19 @@ class FitEffects:
     returned: Any = None
 
     def apply(self, instance: Instance) -> None:
-        """Change a new instance. Raises UserCodeError if the changes do not fit it."""
+        """Change a new instance. Raises NotRebuilt if the changes do not fit it."""
         if self.changes:
             with instance.code.running():
-                self._patch(instance.code).apply(instance.graph(), self.changes)
+                patch = self._patch(instance.code)
+                with _rebuilding(instance.code):
+                    patch.apply(instance.graph(), self.changes)
 
     def read_returned(self, code: UserCode) -> Any:
         """Rebuild what `fit` returned, with the classes of this import."""
         with code.running():
-            return self._patch(code).decode(self.returned)
+            patch = self._patch(code)
+            with _rebuilding(code):
+                return patch.decode(self.returned)
 
     def _patch(self, code: UserCode) -> Patch:
         code.import_modules(self.modules)

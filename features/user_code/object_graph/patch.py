@@ -10,6 +10,7 @@ from typing import Any
 
 import numpy as np
 
+from features.user_code.object_graph import trees
 from features.user_code.object_graph.nodes import (
     CONTAINERS,
     FACTORIES,
@@ -58,6 +59,7 @@ class Patch:
                 raise LookupError(describe_place(place))
             else:
                 _assign(parent, kind, key, value, operation == "delete")
+                trees.complete_estimator(parent)
 
     def decode(self, data: Any) -> Any:
         """Rebuild the value of `Difference.encode_partly`."""
@@ -179,19 +181,21 @@ class Patch:
     def _instance(self, data: dict[str, Any]) -> Any:
         cls = self._named(data["instance"])
         constructed = is_constructed(data["instance"])
-        instance = cls(*self._decode(data["arguments"]) or ()) if constructed else cls.__new__(cls)
+        arguments = trees.current_arguments(cls, self._decode(data["arguments"]) or ())
+        instance = cls(*arguments) if constructed else cls.__new__(cls)
         self._objects[data["number"]] = instance
         if (state := self._decode_part(data["state"], (".", "__dict__"))) is None:
             return instance
         if hasattr(cls, "__setstate__"):
             try:
-                instance.__setstate__(state)
+                instance.__setstate__(trees.current_state(cls, state))
             except LostValueError:  # it cannot do without that part, but `score` may do without it
                 return self._lost(f"a {cls.__name__}")
         else:
             for part in state if isinstance(state, tuple) else (state,):  # attributes, then slots
                 for name, value in (part or {}).items():
                     _assign(instance, ".", name, value, delete=False)
+        trees.complete_estimator(instance)
         return instance
 
 
