@@ -30,6 +30,9 @@ from features.utils.process.environment import user_folder
 from features.utils.readers.safe_read import reading
 
 CONFIG, WEIGHTS = HUB_CONFIG, HUB_WEIGHTS
+# Up to 0.19.0, keys held timm's version, although the weights and the recipe decide the values. This is the last one
+# that they held, so it never changes. `features.config.timm_keys` finds the features that have another.
+RELEASE = "1.1.0"
 
 # timm's default preprocessing, from timm/data/constants.py and config.py.
 DEFAULT_PREPROCESSING = {
@@ -60,22 +63,19 @@ def resolve_timm_model(
     preprocessing: dict[str, Any] = DEFAULT_PREPROCESSING | {
         name: value for name, value in config["pretrained_cfg"].items() if value is not None
     }
-    fields = {"model": config["architecture"], "arguments": config.get("model_args") or {}, "release": timm_version()}
+    fields = {"model": config["architecture"], "arguments": config.get("model_args") or {}, "release": RELEASE}
     # timm gives mean and std on a 0 to 1 scale.
     normalization = {name: tuple(round(255 * value, 6) for value in preprocessing[name]) for name in ("mean", "std")}
     return {"weights": f"{folder}/{WEIGHTS}", **normalization, **parameters, **fields}, preprocessing
 
 
-def build_timm_model(
-    model: str, arguments: Mapping[str, Any], weights: Weights | None, seed: int, recorded: str
-) -> Any:
+def build_timm_model(model: str, arguments: Mapping[str, Any], weights: Weights | None, seed: int) -> Any:
     """Build the full network, pretrained or, if `weights` is None, randomly initialised from `seed`.
 
-    Raises WeightsError if the installed timm is not the `recorded` version, or if the weights do not match.
+    Raises WeightsError if the weights do not match.
     """
     from features.extract.runtime.networks import init_random
 
-    require_timm_version(recorded)
     if weights is None:
         return init_random(lambda: import_timm().create_model(model, **arguments), seed)
     return load_pretrained(model, arguments, weights)
@@ -244,9 +244,3 @@ def timm_version() -> str:
         return version("timm")
     except PackageNotFoundError:
         raise PackageMissing("timm is not installed; pip install timm") from None
-
-
-def require_timm_version(recorded: str) -> None:
-    """Raise WeightsError unless this timm version is installed: another version may build a different network."""
-    if recorded != timm_version():
-        raise WeightsError(f"the recipe needs timm {recorded}, but {timm_version()} is installed; start the run again")

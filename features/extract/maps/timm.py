@@ -22,7 +22,7 @@ class TimmMapsRecipe(MapsRecipe):
     model      timm model name, optionally with a weights tag, e.g. `resnet18.a1_in1k`, or a directory saved by timm
                as safetensors
     arguments  architecture arguments from config.json
-    release    timm version, because another version may build a different network under the same name
+    release    unused; it keeps the keys that once held timm's version
     precision  `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
     """
 
@@ -49,7 +49,7 @@ class TimmMapsRecipe(MapsRecipe):
         """Load the network and return its last intermediate feature map with this stride."""
         from features.extract.runtime.networks import NumpyRunner
 
-        network = timm_models.build_timm_model(self.model, self.arguments, self.weights, self.seed, self.release)
+        network = timm_models.build_timm_model(self.model, self.arguments, self.weights, self.seed)
         strides = [layer["reduction"] for layer in getattr(network, "feature_info", ())]
         if self.stride not in strides or not hasattr(network, "forward_intermediates"):
             raise ConfigError(f"maps: {self.model} has no maps of stride {self.stride}; available: {strides or 'none'}")

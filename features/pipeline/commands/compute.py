@@ -15,6 +15,7 @@ from features.config.resolve import resolve
 from features.config.schema import Config, open_store, read_config, read_config_keys
 from features.config.stages import Stages
 from features.config.store_variable import warn_of_ignored_variable
+from features.config.timm_keys import timm_key_variants
 from features.datasets.base import Video
 from features.datasets.discovery.file_types import is_video
 from features.datasets.discovery.videos import skipped_image_notes
@@ -194,7 +195,8 @@ def _open_run(config: Config, stages: Stages, path: Path) -> Run:
         LOGGER.warning("%s", note)
     files = {role: [file_digest] for role, file_digest in file_digests(scans, video, stages.roles).items()}
     videos = _video_table(with_frame_offsets(listed, [index.frames]), index, files)
-    return build_run(config, "", dataset, stages, store, videos)
+    runs = [build_run(config, "", dataset, variant, store, videos) for variant in timm_key_variants(stages)]
+    return max(runs, key=lambda run: sum(present[0] for present in run.present.values()))
 
 
 def _video_table(listed: Sequence[Video], index: VideoIndex, files: Mapping[str, list[str]]) -> RunVideos:
