@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from features.config.defaults import choices_to_keep, default_features
+from features.config.defaults import default_features
 from features.config.resolve import resolve
 from features.config.schema import read_config, read_config_keys
 from features.config.stages import unfreeze_recipe
@@ -20,6 +20,7 @@ GOLDEN = Path(__file__).parents[2] / "golden/keys/boxes-0.9.0.json"
 BENCHMARKS = ("ucsdped1", "ucsdped2", "avenue", "shanghaitech", "shanghaitech-hr")
 EVERYWHERE = (*BENCHMARKS, "lobby")
 NANO = {"backend": "onnx", "weights": "yolox_nano.onnx"}
+FORMER = {"best_class": False}  # what the page on upgrading tells users to add
 GENERATED = {
     "frames": {"fps": 10, "max_side": 640},
     "motion": "dis",
@@ -45,9 +46,9 @@ KEPT = {
     "plain": ({"boxes": "yolo"}, BENCHMARKS),
     "both settings": ({"boxes": {"preset": "yolo", "per_class": False, "best_class": False}}, EVERYWHERE),
     "lower limit": ({"boxes": {**NANO, "limit": 50}}, BENCHMARKS),
-    "generated": (GENERATED, EVERYWHERE),
+    "generated": (GENERATED | {"boxes": GENERATED["boxes"] | FORMER}, EVERYWHERE),
     "generated, with best_class": (GENERATED | {"boxes": GENERATED["boxes"] | {"best_class": True}}, EVERYWHERE),
-    "copy of falls": ({"boxes": {"detector": NANO | {"floor": 0.02}, "score": 0.02, "per_class": True}}, EVERYWHERE),
+    "copy of falls": ({"boxes": {"detector": NANO | {"floor": 0.02}, "score": 0.02, "per_class": True} | FORMER}, EVERYWHERE),
 }
 CHANGED = {
     "plain": NANO,
@@ -95,11 +96,7 @@ def test_a_config_gets_a_new_key_but_its_trained_model_does_not(case, released):
 
 def test_the_default_detector_is_the_one_that_existing_projects_have(released, monkeypatch):
     monkeypatch.setattr("features.config.defaults._first_available", lambda names, weights: names[0])
-    new = {"features": default_features([]), "models": ["unusual"]}
-    former = new | {"features": new["features"] | {"boxes": GENERATED["boxes"]}}
-
-    assert digests(new["features"], EVERYWHERE) == released["kept"]["generated"]
-    assert choices_to_keep(new, former, features_given=False) == {}
+    assert digests(default_features([]), EVERYWHERE) == released["kept"]["generated"]
 
 
 if __name__ == "__main__":
