@@ -1,16 +1,18 @@
 """The models of a `script` keep their keys, scores and files, and so does a class that reads names and a mapping."""
 
+from contextlib import nullcontext
 from pathlib import Path
 
 import numpy as np
 import pytest
 
 import features as package
+from features.errors import ConfigError
 from features.evaluate.scores import Scores
 from features.pipeline.commands import launcher
 from features.store.inspection.verify import verify_artifact
 from features.store.store import Store
-from tests.releases.samples import install_sample, release_samples
+from tests.releases.samples import install_sample, release_samples, releases_since
 from tests.support.in_process import in_this_process
 from tests.support.mock_trainer import commit_all
 
@@ -18,10 +20,11 @@ pytestmark = pytest.mark.integration
 
 
 @pytest.fixture(autouse=True, params=release_samples("scripted"))
-def _project(request, tmp_path, monkeypatch):
+def sample(request, tmp_path, monkeypatch):
     monkeypatch.chdir(install_sample(request.param, tmp_path / "project"))
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
     commit_all("method")
+    return request.param
 
 
 def stored_results():
@@ -49,12 +52,17 @@ def test_the_files_of_each_seed_are_exported(features):
         assert next(folder.rglob("train.log")).read_text() == f"seed {seed}"
 
 
-@pytest.mark.parametrize("bonus", ['"fall": 2, "hall": 1', '"hall": 1, "fall": 2'], ids=["as it was", "reordered"])
-def test_a_run_reuses_every_feature_model_and_score(bonus):
-    """The release recorded no order of a mapping."""
-    config = Path("config.yaml")
-    config.write_text(config.read_text().replace('"fall": 2, "hall": 1', bonus))
-    assert bonus in config.read_text()
+def test_a_run_reuses_every_feature_model_and_score():
     released = stored_results()
     package.run("config.yaml", cores=1)
+    assert stored_results() == released
+
+
+def test_a_reordered_mapping_stops_a_run_only_if_the_release_recorded_its_order(sample):
+    config = Path("config.yaml")
+    config.write_text(config.read_text().replace('"fall": 2, "hall": 1', '"hall": 1, "fall": 2'))
+    released = stored_results()
+    has_order = sample.parent.name in releases_since(0, 19)
+    with pytest.raises(ConfigError, match="order of") if has_order else nullcontext():
+        package.run("config.yaml", cores=1)
     assert stored_results() == released
