@@ -48,7 +48,10 @@ KEPT = {
     "lower limit": ({"boxes": {**NANO, "limit": 50}}, BENCHMARKS),
     "generated": (GENERATED | {"boxes": GENERATED["boxes"] | FORMER}, EVERYWHERE),
     "generated, with best_class": (GENERATED | {"boxes": GENERATED["boxes"] | {"best_class": True}}, EVERYWHERE),
-    "copy of falls": ({"boxes": {"detector": NANO | {"floor": 0.02}, "score": 0.02, "per_class": True} | FORMER}, EVERYWHERE),
+    "copy of falls": (
+        {"boxes": {"detector": NANO | {"floor": 0.02}, "score": 0.02, "per_class": True} | FORMER},
+        EVERYWHERE,
+    ),
 }
 CHANGED = {
     "plain": NANO,
