@@ -22,7 +22,7 @@ sys.path[:] = [
     if not os.path.isfile(os.path.join(folder, "features.py"))
 ]
 
-from features.utils._packages import opencv_problem
+from features.utils.packages import opencv_problem
 
 # The workflow's modules import OpenCV.
 OPENCV_PROBLEM = opencv_problem()

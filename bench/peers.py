@@ -33,7 +33,7 @@ from features.extract.flow.raft_network import Raft
 from features.extract.pretrained.weights import find_weights
 from features.extract.runtime.accelerate import optimize_for_inference
 from features.extract.runtime.networks import init_random
-from features.utils._packages import import_onnxruntime
+from features.utils.packages import import_onnxruntime
 
 FIRST_FRAME, RAFT_ITERATIONS = 100, 12
 Network = Callable[[Tensor], Any]

@@ -19,7 +19,7 @@ from bench.gpu.inputs import FRAME_RATE, KEYFRAME_INTERVAL, Footage
 from bench.gpu.onnx_files import CROP_HEIGHT, CROP_WIDTH, STRIDES
 from bench.gpu.raft import PlainRaft
 from bench.gpu.settings import Settings
-from features.utils._packages import import_onnxruntime
+from features.utils.packages import import_onnxruntime
 
 MIN_SCORE = 0.3
 MAX_IOU = 0.45

@@ -22,7 +22,7 @@ from pathlib import Path
 from features.cli.shared import arguments, output, stores
 from features.errors import ConfigError, FeaturesError, PackageMissing
 from features.installation import workflow_folder
-from features.utils._packages import (
+from features.utils.packages import (
     TVL1,
     import_onnxruntime,
     installed_version,

@@ -2,7 +2,7 @@
 
 - Arrays: `boxes`, `iou`, `gaps`, `run_lengths`.
 - `fixed_failures` decides which recorded failures of videos still hold.
-- Users' copies of the workflow import `startup` and `_packages`, so these keep their paths.
+- `packages` checks the installed packages, and `startup` shortens the start of a program.
 
 The packages:
 

@@ -15,7 +15,7 @@ import pytest
 from packaging.requirements import Requirement
 
 from features.extract.runtime.cuda_libraries import PROVIDER_FILE
-from features.utils._packages import ONNXRUNTIME_WITH_CUDA, installed_version
+from features.utils.packages import ONNXRUNTIME_WITH_CUDA, installed_version
 from tests.support.paths import PROJECT
 
 LINUX = {"sys_platform": "linux", "platform_machine": "x86_64"}

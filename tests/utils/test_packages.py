@@ -12,7 +12,7 @@ from features.config.schema import Config
 from features.errors import PackageMissing
 from features.extract.pretrained.weights import allow_missing_weights
 from features.pipeline.checks import packages as checks
-from features.utils import _packages
+from features.utils import packages
 
 OPENCV = "run pip install --force-reinstall --no-deps opencv-contrib-python-headless"
 ONNXRUNTIME = "run pip uninstall -y onnxruntime onnxruntime-gpu && pip install "
@@ -28,7 +28,7 @@ def recipes(**entries):
 def installed(monkeypatch):
     """Distribution -> version, as the metadata has it."""
     versions = {}
-    monkeypatch.setattr(_packages, "version", lambda name: versions.get(name, ""))
+    monkeypatch.setattr(packages, "version", lambda name: versions.get(name, ""))
     return versions
 
 
@@ -44,7 +44,7 @@ def test_empty_contrib_modules_stop_only_the_features_that_need_them(monkeypatch
 def test_a_damaged_opencv_stops_a_run_with_one_line(module, tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "config.yaml").write_text("{dataset: plaza, features: {flow: dis}}")
-    monkeypatch.setattr(_packages, "import_module", lambda name: module or __import__("absent_library"))
+    monkeypatch.setattr(packages, "import_module", lambda name: module or __import__("absent_library"))
     assert main(["run"]) == 2
     (line,) = capsys.readouterr().err.splitlines()
     assert OPENCV in line and not (tmp_path / "store").exists()
@@ -56,12 +56,12 @@ def test_a_damaged_opencv_stops_a_run_with_one_line(module, tmp_path, monkeypatc
 
 def test_another_major_version_of_opencv_is_rejected(installed, monkeypatch):
     monkeypatch.setattr("cv2.__version__", "4.11.0")
-    assert _packages.opencv_problem() == "", "an OpenCV that replaced nothing is the user's choice"
-    installed[_packages.OPENCV] = "5.1.0.95"
-    assert _packages.opencv_problem().startswith("OpenCV 4.11.0 has overwritten")
-    assert _packages.opencv_problem().endswith(f"{OPENCV}==5.1.0.95")
+    assert packages.opencv_problem() == "", "an OpenCV that replaced nothing is the user's choice"
+    installed[packages.OPENCV] = "5.1.0.95"
+    assert packages.opencv_problem().startswith("OpenCV 4.11.0 has overwritten")
+    assert packages.opencv_problem().endswith(f"{OPENCV}==5.1.0.95")
     monkeypatch.setattr("cv2.__version__", "5.0.0")
-    assert _packages.opencv_problem() == ""
+    assert packages.opencv_problem() == ""
 
 
 def test_an_emptied_onnxruntime_counts_as_missing(installed, monkeypatch):
@@ -83,5 +83,5 @@ def test_device_auto_gets_a_notice_of_an_overwritten_gpu_build(installed, monkey
 def test_the_remedy_fits_the_cuda_version_of_torch(installed, project):
     installed["torch"] = "2.13.0+cu126"
     installed["onnxruntime-gpu"] = "1.32.0"  # for CUDA 13
-    requirement = _packages.onnxruntime_remedy(gpu=True).removeprefix(ONNXRUNTIME).strip('"')
+    requirement = packages.onnxruntime_remedy(gpu=True).removeprefix(ONNXRUNTIME).strip('"')
     assert f"\n{requirement};" in (project / "requirements/torch-cuda12.in").read_text()

@@ -18,7 +18,7 @@ from features.extract.feature import Machine
 from features.extract.flow.backend import GrayBackend
 from features.extract.flow.recipe import FlowRecipe
 from features.recipe import Context
-from features.utils._packages import TVL1, require_opencv
+from features.utils.packages import TVL1, require_opencv
 
 # CPU seconds per megapixel on videos from fixed cameras. `bench/tvl1.py` measures them.
 _OPENCV_SECONDS = 8.0

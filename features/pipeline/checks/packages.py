@@ -6,7 +6,7 @@ from features.errors import PackageMissing
 from features.extract.feature import FeatureRecipe
 from features.extract.runtime.gpus import gpu_files
 from features.extract.runtime.onnx_session import OnnxFileRecipe
-from features.utils._packages import (
+from features.utils.packages import (
     BACKGROUND_SUBTRACTOR,
     import_onnxruntime,
     installed_version,

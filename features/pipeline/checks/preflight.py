@@ -7,7 +7,7 @@ from features.extract.runtime.gpus import torch_has_cuda
 from features.pipeline.checks.packages import package_problem, uses_onnx
 from features.pipeline.jobs.out_of_memory import memory_setting_advice
 from features.pipeline.state.plan import Plan
-from features.utils._packages import onnxruntime_has_cuda, onnxruntime_remedy
+from features.utils.packages import onnxruntime_has_cuda, onnxruntime_remedy
 from features.utils.process.system import inherited_memory_limit
 from features.utils.text.formatting import format_size
 

@@ -12,7 +12,7 @@ from features.cli.shared.running.progress import show_progress
 from features.errors import ConfigError, FeaturesError, Unwritable
 from features.report.screen.layout import wrap
 from features.store.runs.names import GENERATED_SUFFIX
-from features.utils._packages import require_opencv
+from features.utils.packages import require_opencv
 from features.utils.text.formatting import printable
 
 if TYPE_CHECKING:
