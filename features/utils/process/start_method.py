@@ -9,7 +9,7 @@ import sys
 from typing import Any
 
 # Python has no public way to change the default without making the choice.
-CONTEXT: Any = multiprocessing.context._default_context  # type: ignore[attr-defined]
+CONTEXT: Any = multiprocessing.context._default_context
 DEFAULT = multiprocessing.get_context("fork" if sys.platform == "linux" else "spawn")
 
 # Does the same for any Python that has this file on its PYTHONPATH.
