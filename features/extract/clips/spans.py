@@ -50,8 +50,7 @@ def clip_spans(name: str, rows: int, frames: int, cut: ClipRule, spread: bool) -
 
     Raises SourceError if the count does not match, listing the count that each rule gives.
     """
-    tails = TAILS if cut.tail == "auto" or cut.tail in TAILS else (cut.tail, *TAILS)
-    counts = {tail: clip_count(frames, cut.length, cut.stride, tail) for tail in tails}
+    counts = {tail: clip_count(frames, cut.length, cut.stride, tail) for tail in _tails(cut)}
     matching = [tail for tail, count in counts.items() if count == rows]
     for tail in matching:
         if cut.tail in ("auto", tail):
@@ -62,6 +61,22 @@ def clip_spans(name: str, rows: int, frames: int, cut: ClipRule, spread: bool) -
     expected = "" if cut.tail == "auto" else f"tail {cut.tail!r} gives {counts[cut.tail]}; "
     advice = _advice(rows, counts, matching)
     raise SourceError(f"{name} has {rows} clips, but the video has {frames} frames ({cut}): {expected}{advice}")
+
+
+def reject_transposed(name: str, shape: tuple[int, int, int], frames: int, cut: ClipRule, spread: bool) -> None:
+    """Raise SourceError if a file of (clips, crops, channels) has more clips than the video has frames.
+
+    Unless `spread` is set, so does a file of which only the last axis fits, since `clip_spans` would advise that.
+    """
+    rows, crops, channels = shape
+    counts = {clip_count(frames, cut.length, cut.stride, tail) for tail in _tails(cut)}
+    is_swapped = channels in counts and channels < rows and not spread
+    if rows not in counts and (rows > frames or is_swapped):
+        found = (rows, channels) if crops == 1 else shape
+        raise SourceError(
+            f"{name} has {rows} clips, but the video has {frames} frames; its shape is {found}, so save it transposed "
+            "if its last axis counts the clips, or else check that it belongs to this video"
+        )
 
 
 def segment_spans(name: str, rows: int, frames: int, cut: ClipRule, rule: SegmentRule) -> FrameSpans:
@@ -93,6 +108,11 @@ def to_sampled_spans(places: FrameSpans, numbers: np.ndarray) -> FrameSpans:
     start = np.minimum(np.searchsorted(numbers, places.start), len(numbers) - 1)
     stop = np.maximum(np.searchsorted(numbers, places.stop), start + 1)
     return FrameSpans(start, stop, places.valid, places.rule)
+
+
+def _tails(cut: ClipRule) -> tuple[TailPolicy, ...]:
+    """Return the tail rules whose clip counts are compared with a file's."""
+    return TAILS if cut.tail == "auto" or cut.tail in TAILS else (cut.tail, *TAILS)
 
 
 def _advice(rows: int, counts: Mapping[TailPolicy, int], matching: Sequence[TailPolicy]) -> str:

@@ -101,6 +101,26 @@ def test_clip_count_mismatch_is_rejected_unless_spread(store: Store, tmp_path: P
     assert import_clips(store, video, counts="spread")[0].stop[-1] == 100
 
 
+@pytest.mark.parametrize(("channels", "counts"), [(256, "refuse"), (256, "spread"), (64, "refuse")])
+def test_transposed_features_are_rejected(channels: int, counts: str, store: Store, tmp_path: Path) -> None:
+    path = tmp_path / "01_0014.npy"
+    features = np.random.default_rng(0).random((10, channels), np.float32)
+    video = PrecomputedVideo({"clips": path}, total=160)
+    np.save(path, np.ascontiguousarray(features.T))
+    with pytest.raises(SourceError, match=rf"its shape is \({channels}, 10\), so save it transposed") as error:
+        import_clips(store, video, counts=counts)
+    assert "spread" not in str(error.value)
+
+    np.save(path, features)
+    assert import_clips(store, video, counts=counts)[1].shape == (10, 1, channels)
+
+
+@pytest.mark.parametrize(("rows", "options"), [(32, {"layout": "segments"}), (21, {"length": 1, "stride": 1})])
+def test_rows_that_may_outnumber_the_frames(rows: int, options: dict[str, Any], store: Store, tmp_path: Path) -> None:
+    video = PrecomputedVideo(write_precomputed(tmp_path, clips(rows)), total=20)
+    assert len(import_clips(store, video, **options)[0]) == rows
+
+
 def test_spans_index_sampled_frames(store: Store, tmp_path: Path) -> None:
     video = PrecomputedVideo(write_precomputed(tmp_path, clips(6)), numbers=np.arange(0, 100, 4))
     assert import_clips(store, video)[0].start.tolist() == [0, 4, 8, 12, 16, 20]
