@@ -76,7 +76,14 @@ def dataset_notes(run: Run) -> list[str]:
         note
         for note in (*filter(None, [run.limit_note]), *without_unused_notes(run, run.dataset.notes()))
         if trains_one or not note.startswith(ONE_CLASS_NOTE)
-    ] + _length_notes(run)
+    ] + [*_notes_on_totals(run), *_length_notes(run)]
+
+
+def _notes_on_totals(run: Run) -> list[str]:
+    """Return a note if the labels of the indexed test videos do not add up to the benchmark's."""
+    counted = zip(run.videos.listed, run.videos.frames.tolist(), run.videos.problems, strict=True)
+    frames = {video.id: count for video, count, problem in counted if video.split == "test" and not problem}
+    return run.dataset._notes_on_totals(frames)
 
 
 def _length_notes(run: Run) -> list[str]:
@@ -110,10 +117,13 @@ def _listed_videos(run: Run, split: Split) -> int:
 
 
 def _other_differences(run: Run) -> list[str]:
-    """Return a caveat if a benchmark's notes deny that it is comparable, although no video is missing."""
-    if run.dataset.own or any(_listed_videos(run, split) < _expected_videos(run, split) for split in ("train", "test")):
+    """Return a caveat if a benchmark's notes deny that it is comparable, for another reason than missing videos."""
+    if run.dataset.own:
         return []
-    return [caveats.NOT_AS_PUBLISHED] if any(NOT_COMPARABLE in note for note in run.dataset.notes()) else []
+    notes = _notes_on_totals(run)
+    if all(_listed_videos(run, split) >= _expected_videos(run, split) for split in ("train", "test")):
+        notes += run.dataset.notes()
+    return [caveats.NOT_AS_PUBLISHED] if any(NOT_COMPARABLE in note for note in notes) else []
 
 
 def _missing_training(run: Run, stage: ModelStage) -> list[str]:
