@@ -15,6 +15,7 @@ from features.datasets.annotations.folder_labels import (
     map_255_to_1,
     require_one_abnormal_value,
 )
+from features.datasets.annotations.frame_ranges import AmbiguousNumbering
 from features.datasets.annotations.frame_tables import ByVideo
 from features.datasets.annotations.interval_entries import read_entries
 from features.datasets.annotations.video_lists import ListedVideo
@@ -115,7 +116,16 @@ def _count_footage(dataset: WeakDataset, stems: Mapping[str, str]) -> dict[str, 
             f"{dataset.name} has no frame count for {absent[0]}; pass --list with a name and frame count on each "
             "line, or --ground-truth, or put the video under --root"
         )
-    return {video: count_frames(footage[stem]) for video, stem in stems.items()}
+
+    from features.video.reading import make_index  # most audits decode nothing
+
+    counts = {}
+    for video, stem in stems.items():
+        index = make_index(footage[stem])
+        counts[video] = index.original_length
+        if not index.problem:  # a truncated video has the labels of the intact one
+            dataset.check_frames({video: index.original_length})
+    return counts
 
 
 def ground_truth_from_file(path: Path, scores: np.ndarray | ByVideo, listed: Sequence[ListedVideo]) -> AuditGroundTruth:
@@ -125,6 +135,8 @@ def ground_truth_from_file(path: Path, scores: np.ndarray | ByVideo, listed: Seq
     """
     try:
         labels = _labels_in_file(path, scores, listed)
+    except AmbiguousNumbering:
+        raise
     except DatasetError as error:
         if not (file := next(filter(_needs_videos, sorted(path.iterdir()) if path.is_dir() else [path]), None)):
             raise

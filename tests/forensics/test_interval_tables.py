@@ -28,14 +28,16 @@ def table(folder: Path, text: str, name: str = "scores.csv") -> Path:
 def test_each_frame_of_an_interval_counts(tmp_path: Path, names: str, origin: int, exclusive: int) -> None:
     rows = [f"{video},{a + origin},{b + origin + exclusive},{score},{label}" for video, a, b, score, label in ROWS]
     path = table(tmp_path, " | ".join([f"video,{names},score,label", *rows[::-1]]))
-    assert auc(path, path) == 96.84
+    labels = [f"{video},{a},{b + exclusive},{label}" for video, a, b, _, label in ROWS]
+    truth = table(tmp_path, " | ".join([f"video,{names},label", *labels]), "truth.csv") if origin else path
+    assert auc(path, truth) == 96.84
 
 
 @pytest.mark.parametrize(
     "text",
     [
         "start,end,label | 0,1,0 | 2,4,1 | 5,5,0",
-        "start;end;label | 1;2;0 | 3;5;1 | 6;6;0",
+        "start;end;label | 0;2;0 | 2;5;1 | 5;6;0",
         "start,end,frames | 2,4,6",
         "start,stop,label,frames | 2,5,1,6",
         "first,last,label,frames | 2,3,1,6 | 3,4,1,6",
@@ -51,6 +53,7 @@ def test_labels_of_one_video(tmp_path: Path, text: str) -> None:
     ("text", "message"),
     [
         ("start,end,label | 20,39,1", "no interval from 'start' to 'end' covers frame 0"),
+        ("start,end,label | 1,2,0 | 3,5,1", "line 2: the rows start at frame 1.*subtract 1"),
         ("start,end,label | 0,9,0 | 5,19,1", "line 3: the interval from 'start' to 'end' overlaps"),
         ("start,end,label | 0,9,0 | 10,3,1", "line 3: the interval is empty"),
         ("start,end,label | 0,1.5,0 | 1.5,9,1", "not as frame numbers"),
@@ -69,6 +72,11 @@ def test_ambiguous_intervals_are_rejected(tmp_path: Path, text: str, message: st
 def test_frames_between_scored_intervals_have_no_score(tmp_path: Path) -> None:
     scores = read_values(table(tmp_path, "video,first,last,score | a,0,1,0.5 | a,4,5,0.7"))
     np.testing.assert_array_equal(scores["a"], [0.5, 0.5, np.nan, np.nan, 0.7, 0.7])
+
+
+def test_scores_from_frame_1_to_the_stated_length(tmp_path: Path) -> None:
+    scores = read_values(table(tmp_path, "video,start,end,score,frames | a,1,2,0.5,3 | a,3,3,0.7,3"))
+    assert scores["a"].tolist() == [0.5, 0.5, 0.7]
 
 
 def test_null_is_a_missing_score(tmp_path: Path) -> None:

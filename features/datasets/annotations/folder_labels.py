@@ -9,6 +9,7 @@ import numpy as np
 
 from features.datasets.annotations import interval_entries
 from features.datasets.annotations.frame_tables import read_frame_values
+from features.datasets.annotations.interval_tables import ListedAnomalies
 from features.datasets.annotations.labels import FrameLabels, IntervalLabels, PixelMaskFile, open_mask
 from features.datasets.annotations.value_limit import check_values
 from features.datasets.discovery.links import files_once
@@ -43,9 +44,18 @@ class LabelFile(FrameLabels):
         """Filled when the labels are read."""
         return []
 
-    @cached_property
+    @property
     def stored_values(self) -> np.ndarray:
         """The file's values (frames,), before they are checked or compared with the video's length."""
+        return next(iter(self._table.values()))
+
+    @property
+    def lists_anomalies(self) -> bool:
+        """Whether the file has only the ranges of anomalies, and not a label for every frame."""
+        return isinstance(self._table, ListedAnomalies)
+
+    @cached_property
+    def _table(self) -> dict[str, np.ndarray]:
         return _read_values(self.path, self._unused)
 
     @cached_property
@@ -62,16 +72,16 @@ class LabelFile(FrameLabels):
         return values.astype(np.int8)
 
 
-def _read_values(path: Path, unused: list[str]) -> np.ndarray:
-    """Read (frames,) from an npy vector or column, or from a table of one video."""
+def _read_values(path: Path, unused: list[str]) -> dict[str, np.ndarray]:
+    """Read the name of one video, or "", and its values (frames,) from an npy vector or column, or from a table."""
     if path.suffix.lower() == ".npy":
         array = open_mask(path, 1, 2)
         check_values(path, array.size)
-        return np.asarray(array[:, 0] if array.shape[1:] == (1,) else open_mask(path, 1))
+        return {"": np.asarray(array[:, 0] if array.shape[1:] == (1,) else open_mask(path, 1))}
     table = read_frame_values(read_sheet(path, FRAME | LABEL | SCORE), LABEL, alone=True, unused=unused)
     if isinstance(table, dict) and len(table) != 1:
         raise DatasetError(f"{path} has labels for {len(table)} videos; write a file for each")
-    return next(iter(table.values())) if isinstance(table, dict) else table
+    return table if isinstance(table, dict) else {"": table}
 
 
 def map_255_to_1(values: np.ndarray) -> np.ndarray:

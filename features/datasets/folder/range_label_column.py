@@ -20,7 +20,8 @@ Three more rules cover columns with other names, and empty cells:
 - If the deciding cell is empty, the next column in the order above can mark the range as normal or unknown. The run
   names that column too.
 - `Normal` in a column that is not read gets a warning, since it may be a label or only a priority. If no column
-  decides, and that range starts its video or adjoins another range, the table is rejected.
+  decides, and that range starts its video or adjoins another range, the table is rejected. So is a table of such
+  ranges alone, with an unread column of 0 and 1.
 """
 
 from collections.abc import Collection, Sequence
@@ -40,6 +41,7 @@ _TYPE = ColumnKind("type", "kind|action|activity")
 # Labels in a table of scores. Next to ranges, they are more often a coordinate and a person's number.
 _TARGET = ColumnKind("target", "targets|y")
 _X = ColumnKind("x", "x")
+_COORDINATE = ColumnKind("coordinate", r"[xy]\d?")
 # Unlike `anomaly_type`, these names do not imply that every row is an anomaly.
 _CLASS = ColumnKind("class", "category|event")
 _MAX_SHOWN_LENGTH = 40  # characters of a cell
@@ -165,13 +167,16 @@ class LabelColumn:
         """Raise DatasetError if no column decides, although one seems to call a range normal.
 
         A cell `normal` may also be an anomaly's speed or priority, which only gets a warning. It is probably a label
-        in one of the rows `segments`, which divide a video into parts, or under a name such as `Activity type`.
+        in one of the rows `segments`, which divide a video into parts, or under a name such as `Activity type`. So
+        is a 0 in a column of 0 and 1, if all ranges are such parts.
         """
         if self._deciding is not None:
             return
 
         for column in self._columns:
             normal = {cell for cell in column.values if stated_meanings([cell]).get(cell) == "normal"}
+            if column.is_binary and not _COORDINATE.fits(column.name) and set(self._ranges) <= set(segments):
+                normal.add("0")
             is_named = all(map((CATEGORY | _TYPE).fits, name_words(column.name)))
             for row in self._ranges:
                 if column.cells[row] in normal and (is_named or row in segments):

@@ -83,7 +83,8 @@ def draw_spans(rng, stamps, with_normal):
         if number > 1 and rng.random() < 0.5:
             spans.append(Span(video))
             continue
-        cuts = sorted(rng.sample(range(len(stamps[video])), rng.randint(3, 5)))
+        frames = [0, *range(2, len(stamps[video]))]  # normal rows from frame 1 are rejected
+        cuts = sorted(rng.sample(frames, rng.randint(3, 5)))
         flags = rng.sample([True, False, *rng.choices([True, False], k=len(cuts) - 3)], len(cuts) - 1)
         spans += [Span(video, *each) for each in zip(cuts, cuts[1:], flags, strict=False) if each[2] or with_normal]
     return spans
