@@ -151,9 +151,11 @@ def test_an_export_follows_the_stride_of_the_import_command(typed, length):
 def test_totals_that_differ_by_over_a_clip_per_video_are_not_comparable():
     write_features()
     dataset = open_dataset(configure())
+    frames = {video.id: video.recording.frames for video in dataset.videos()}
     for extra in (48, 49):
         dataset.published = OfficialCounts(2, 3, 3 * 640 + extra, 256)
-        assert ("not comparable" in dataset.notes()[-1]) == (extra == 49)
+        (note,) = dataset._notes_on_totals(frames)
+        assert ("not comparable" in note) == (extra == 49)
 
 
 def test_segments_have_no_stride():

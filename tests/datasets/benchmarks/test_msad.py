@@ -103,6 +103,6 @@ def test_official_ground_truth_is_reproduced(shared: Path, tmp_path: Path) -> No
         for video in test
     ]
     assert np.array_equal(concatenate_ground_truth(videos), truth)
-    assert not [note for note in dataset.notes() if "official counts" in note]
+    assert not dataset._notes_on_totals({video.id: video.recording.frames for video in test})
     training = Counter(entry.annotation.abnormal for entry in dataset.entries.values() if entry.split == "train")
     assert training == {True: 120, False: 360} and len(read_annotation(tmp_path / "anomaly_annotation.csv")) == 240
