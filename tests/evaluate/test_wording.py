@@ -7,9 +7,11 @@ import numpy as np
 import pytest
 
 from features.evaluate.events.descriptions import describe_frequency
-from features.evaluate.events.ranking import describe_event
+from features.evaluate.events.ranking import describe_event, top_events
 from features.evaluate.scores import AlarmThreshold, SpeedMeasures
 from features.models.events import AnomalyEvent
+from features.models.unusual.return_period import below_threshold
+from tests.support.stored_scores import THRESHOLD, curve, stored_scores
 
 FPS = 10
 REASONS = ("too fast", "unusual posture")
@@ -74,3 +76,19 @@ def test_only_an_alarm_is_called_too_fast(alarm: bool) -> None:
     reasons, measures = np.tile((9.0, 0.0), (len(OBJECTS), 1)), SpeedMeasures(TIMES, 240)
     event = describe_event(AnomalyEvent(10, 20, 15, 8.0), OBJECTS, reasons, REASONS, FPS, measures, alarm=alarm)
     assert event.amount.startswith("too fast") == alarm
+
+
+@pytest.mark.parametrize(
+    ("statistics", "period"),
+    [
+        ({"capped": [["too fast"], []]}, "5 hours"),
+        ({"capped": [[], ["too fast"]], "uncalibrated": ["too fast"]}, "40 minutes"),  # only on another camera
+        ({"uncalibrated": ["too fast"]}, "5 hours"),  # as 0.19.0 stored it
+    ],
+)
+def test_an_event_is_described_by_its_uncapped_score(tmp_path, statistics, period):
+    score = float(below_threshold(np.log(5 * 3600), THRESHOLD)) if period == "5 hours" else np.log(2400)
+    curves = {"a": curve(100, (40, 60, score))}
+    with stored_scores(tmp_path, curves, cameras={"a": 0}, normal_seconds={"a": 36_000}, **statistics) as scores:
+        (event,) = top_events(scores, "a", FPS)
+    assert event.rarity == f"seen about once every {period} in normal footage" and event.moment.score < THRESHOLD

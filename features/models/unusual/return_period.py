@@ -20,6 +20,8 @@ CAUTION = 0.3  # fraction of the Bayesian allowance for an uncertain mean excess
 # Peaks that recur in normal footage get a log return period at most this far above the one observed.
 RECURRENCE_MARGIN = 2.5
 QUIET_SECONDS = 300.0  # footage of this length without a peak halves the assumed rate of peaks
+# Scores that must not raise an alarm are compressed into this range of fractions of the threshold, keeping their order.
+CAP_START, CAP_END = 0.8, 0.99
 
 
 @dataclass(frozen=True)
@@ -136,3 +138,26 @@ def per_second_maxima(amounts: np.ndarray, fps: float) -> np.ndarray:
         return np.zeros(0)
     starts = np.unique((np.arange(len(amounts)) / fps).astype(np.int64), return_index=True)[1]
     return np.asarray(np.maximum.reduceat(amounts, starts))
+
+
+def below_threshold(scores: np.ndarray, threshold: float) -> np.ndarray:
+    """Compress high scores, so that they keep their order but raise no alarm.
+
+    >>> below_threshold(np.array([1.0, 10.0, 1000.0]), 10).round(2).tolist()
+    [1.0, 8.97, 9.9]
+    """
+    start, room = CAP_START * threshold, (CAP_END - CAP_START) * threshold
+    excess = np.maximum(scores - start, 0)
+    return np.asarray(np.minimum(scores, start) + room * excess / (excess + room))
+
+
+def uncapped(score: float, threshold: float) -> float:
+    """Invert `below_threshold`. A score outside the compressed range is returned as it is.
+
+    >>> [round(uncapped(score, 10), 1) for score in (1.0, 8.974, 12.0)]
+    [1.0, 10.0, 12.0]
+    """
+    start, end = CAP_START * threshold, CAP_END * threshold
+    if not start < score < end:
+        return score
+    return start + (end - start) * (score - start) / (end - score)

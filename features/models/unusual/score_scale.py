@@ -7,10 +7,8 @@ import numpy as np
 from features.models.unusual.camera_model import CameraModel
 from features.models.unusual.evidence import has_evidence, ranking_weight
 from features.models.unusual.recipe import cue_class
-from features.models.unusual.return_period import ReturnPeriodModel, return_period_threshold
+from features.models.unusual.return_period import ReturnPeriodModel, below_threshold, return_period_threshold
 
-# Scores that must not raise an alarm are compressed into this range of fractions of the threshold, keeping their order.
-CAP_START, CAP_END = 0.8, 0.99
 # Models of version 2 split no budget. They lowered the person cue's log return period by 1 if speed was used too.
 V2_PERSON_SHARE = float(np.exp(-1))
 _AMOUNTS = np.geomspace(1e-4, 1e4, 4000)
@@ -42,17 +40,6 @@ class ScoreScale:
         """Return the lowest measurement that reaches a score; infinite if none does."""
         reached = self(_AMOUNTS) >= score
         return float(_AMOUNTS[reached.argmax()]) if reached.any() else np.inf
-
-
-def below_threshold(scores: np.ndarray, threshold: float) -> np.ndarray:
-    """Compress high scores, so that they keep their order but raise no alarm.
-
-    >>> below_threshold(np.array([1.0, 10.0, 1000.0]), 10).round(2).tolist()
-    [1.0, 8.97, 9.9]
-    """
-    start, room = CAP_START * threshold, (CAP_END - CAP_START) * threshold
-    excess = np.maximum(scores - start, 0)
-    return np.asarray(np.minimum(scores, start) + room * excess / (excess + room))
 
 
 def can_alarm(camera: CameraModel, name: str) -> bool:

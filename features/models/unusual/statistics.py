@@ -43,6 +43,12 @@ def _waiting_cues(camera: CameraModel) -> list[str]:
     return [name for name in silent if np.isfinite(cue_class(name).min_normal_seconds)]
 
 
+def _capped_reasons(camera: CameraModel) -> list[str]:
+    """Return the reasons whose scores are compressed to below the alarm threshold."""
+    cues = [cue_class(name) for name in sorted(camera.statistics) if not can_alarm(camera, name)]
+    return [reason for cue in cues for reason in (*cue.reasons, cue.uncalibrated_reason) if reason]
+
+
 def reason_phrases(detector: Detector) -> dict[str, str]:
     """Return reason -> the words for its objects' values, for the reasons that have any."""
     cues = [cue_class(name) for camera in detector.cameras for name in camera.statistics]
@@ -70,6 +76,7 @@ def scores_statistics(
         "normal_seconds": {source: detector.cameras[camera].seconds for source, camera in cameras.items()},
         "sensitivity": describe_sensitivity(detector),
         "uncalibrated": [cue_class(name).reasons[0] for name in sorted(waiting)],
+        "capped": [_capped_reasons(camera) for camera in detector.cameras],
         "phrases": reason_phrases(detector),
         **({"days": days} if days else {}),
     }

@@ -11,7 +11,7 @@ import numpy as np
 from features.models.base import Features, VideoScores
 from features.models.unusual.cue import MEMORY_SECONDS, Detections
 from features.models.unusual.recipe import cue_class
-from features.models.unusual.score_scale import below_threshold
+from features.models.unusual.return_period import below_threshold
 from features.models.unusual.scorer import Detector, FrameScores, TimelineScorer
 from features.models.unusual.stays import find_stays
 from features.models.unusual.timeline import Timeline

@@ -145,12 +145,16 @@ def _events_to_show(scores: Scores, timeline: Timeline, file: ScoredFile) -> lis
     """Return a video's top events, and all other events that are alarms."""
     threshold = scores.threshold.value if scores.threshold else np.inf
     events = file_events(scores, timeline, file, TOP_EVENTS)
-    highest = _prominent_events(events[:TOP_EVENTS]) if scores.measured else events[:TOP_EVENTS]
+    highest = _prominent_events(events) if scores.measured else events[:TOP_EVENTS]
     return [event for event in events if event in highest or event.moment.score > threshold]
 
 
 def _prominent_events(events: Sequence[DescribedEvent]) -> list[DescribedEvent]:
-    """Keep the top event and uncommon ones that score nearly as high, provided that they have an object."""
-    min_score = MIN_RELATIVE_SCORE * events[0].moment.score if events else 0.0
-    others = [event for event in events[1:] if event.moment.score >= min_score and not event.common]
-    return [event for event in (*events[:1], *others) if event.box]
+    """Keep the rarest event and uncommon ones that are nearly as rare, provided that they have an object.
+
+    Capped scores would let common alarms push out a rare event, the more so the higher the alarm rate.
+    """
+    rarest = sorted(events, key=lambda event: -event.log_period)[:TOP_EVENTS]
+    min_score = MIN_RELATIVE_SCORE * rarest[0].log_period if rarest else 0.0
+    others = [event for event in rarest[1:] if event.log_period >= min_score and not event.common]
+    return [event for event in (*rarest[:1], *others) if event.box]
