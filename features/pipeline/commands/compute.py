@@ -21,6 +21,7 @@ from features.datasets.discovery.videos import skipped_image_notes
 from features.datasets.folder.dataset import Folder
 from features.datasets.precomputed.boxes import with_frame_offsets
 from features.errors import ConfigError, ConfigErrors, SourceError, StoreError, Transient, WeightsUnavailable
+from features.extract.motion.bursts import is_stamped_in_bursts
 from features.extract.pretrained.on_demand import fetch_on_demand
 from features.extract.pretrained.weights import allow_missing_weights
 from features.extract.user_function import own_environment
@@ -211,7 +212,8 @@ def _video_table(listed: Sequence[Video], index: VideoIndex, files: Mapping[str,
         rates,
         files,
         {0: index.to_json()},
-        {0} if index.gaps else set(),
+        gapped={0} if index.gaps else set(),
+        in_bursts={0} if is_stamped_in_bursts(index) else set(),
     )
 
 

@@ -11,6 +11,7 @@ from features.config.stages import Stages
 from features.datasets.base import Video
 from features.datasets.precomputed.boxes import video_input_digests
 from features.errors import NotStored, SourceError
+from features.extract.motion.bursts import is_stamped_in_bursts
 from features.extract.user_function import own_environment
 from features.pipeline.planning.run_loader import open_run
 from features.pipeline.state.dataset.sources import cached_index, file_digests
@@ -67,7 +68,7 @@ def _recompute_one(config: Config, stages: Stages, name: str, video: Video, scra
     files = video_input_digests(video, file_digests(extraction.scans, video, stages.roles))
     if index is None or not all(files.values()):
         raise SourceError(f"{video.id} changed while its artifacts were compared; run the command again")
-    key = stages.keys(index.digest, files, index.rate, bool(index.gaps), video.id)[name]
+    key = stages.keys(index.digest, files, index.rate, bool(index.gaps), video.id, is_stamped_in_bursts(index))[name]
     environment = own_environment(extraction.recipe)
     with environment():
         extraction.write(video, index, scratch)

@@ -12,6 +12,7 @@ import numpy as np
 from features.config.schema import Config
 from features.datasets.base import Recording, Video, files_of
 from features.errors import Transient
+from features.extract.motion.bursts import is_stamped_in_bursts
 from features.pipeline.state.dataset.pose_digests import POSES_ROLE, pose_input_digest
 from features.pipeline.state.dataset.recordings import build_index, index_rate
 from features.pipeline.state.dataset.videos import RunVideos
@@ -94,10 +95,16 @@ def _lookup_files(
     return cached, files
 
 
-def gapped_rows(scans: ScanCache, videos: RunVideos) -> set[int]:
-    """Return the rows of scanned videos with recording gaps. Only those without a steady rate are looked up."""
-    unsteady = np.flatnonzero((videos.rates == 0) & (videos.frames > 0)).tolist()
-    return {row for row in unsteady if (index := cached_index(scans, videos[row])) and index.gaps}
+def with_irregular_rows(scans: ScanCache, videos: RunVideos) -> RunVideos:
+    """Add the rows of scanned videos with recording gaps or bursts. Only those without a steady rate are looked up."""
+    gapped, in_bursts = set(), set()
+    for row in np.flatnonzero((videos.rates == 0) & (videos.frames > 0)).tolist():
+        index = cached_index(scans, videos[row])
+        if index and index.gaps:
+            gapped.add(row)
+        if index and is_stamped_in_bursts(index):
+            in_bursts.add(row)
+    return replace(videos, gapped=gapped, in_bursts=in_bursts)
 
 
 def _set_recording(videos: RunVideos, row: int, recording: Recording) -> None:

@@ -19,6 +19,7 @@ import numpy as np
 
 from features.datasets.base import Video
 from features.errors import ConfigError, StoreError
+from features.extract.motion.bursts import is_stamped_in_bursts
 from features.pipeline.state.dataset.recordings import index_rate
 from features.pipeline.state.plan import SHARD_SIZE, Plan, deserialise_annotation
 from features.utils.files.atomic import atomic_write, write_text
@@ -42,6 +43,7 @@ class RunVideos:
     files     role -> digest of each video's precomputed files in that role, "" if one was never scanned
     indexes   row -> index as JSON, for the videos indexed in this run; a recording's is rebuilt instead
     gapped    rows of the videos with recording gaps; complete only if a key depends on them
+    in_bursts  likewise, of those whose frames are stamped in bursts
     rate_notes  which rates the image folders and raw streams had at planning time
     stream_notes  those of these notes that concern raw streams
     rate_origins  int8 (n,): the `RateOrigin` of each video; only at planning time
@@ -57,6 +59,7 @@ class RunVideos:
     files: Mapping[str, list[str]] = field(default_factory=dict)
     indexes: dict[int, Mapping[str, Any]] = field(default_factory=dict)
     gapped: set[int] = field(default_factory=set)
+    in_bursts: set[int] = field(default_factory=set)
     rate_notes: Sequence[str] = ()
     stream_notes: Sequence[str] = ()
     rate_origins: np.ndarray | None = None
@@ -181,6 +184,7 @@ def _set_result(
         parsed = VideoIndex.from_json(dict(index))
         videos.rates[row] = parsed.rate
         (videos.gapped.add if parsed.gaps else videos.gapped.discard)(row)
+        (videos.in_bursts.add if is_stamped_in_bursts(parsed) else videos.in_bursts.discard)(row)
     elif (recording := videos[row].recording) and not problem:
         videos.frames[row], videos.heights[row], videos.widths[row] = (
             recording.frames,
@@ -214,6 +218,7 @@ def _write_video_shards(path: Path, videos: RunVideos, with_labels: bool = False
                 "files": {role: listed[rows] for role, listed in videos.files.items()},
                 "indexes": [videos.indexes.get(row) for row in range(*rows.indices(len(videos)))],
                 "gapped": [row - first for row in videos.gapped if first <= row < first + SHARD_SIZE],
+                "in_bursts": [row - first for row in videos.in_bursts if first <= row < first + SHARD_SIZE],
                 "rate_notes": videos.rate_notes,
                 "stream_notes": videos.stream_notes,
             }
@@ -257,6 +262,7 @@ def _read(path: Path, listed: Mapping[int, Video]) -> RunVideos:
         files={role: [part["files"][role][offset] for part, offset in locations] for role in roles},
         indexes={row: index for row, index in enumerate(_column(locations, "indexes")) if index},
         gapped={row for row, (part, offset) in enumerate(locations) if offset in part.get("gapped", ())},
+        in_bursts={row for row, (part, offset) in enumerate(locations) if offset in part.get("in_bursts", ())},
         rate_notes=first_part.get("rate_notes", ()),
         stream_notes=first_part.get("stream_notes", ()),
     )

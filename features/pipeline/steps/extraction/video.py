@@ -14,6 +14,7 @@ from features.extract.checked_writer import CheckedWriter
 from features.extract.clips.function import FunctionBackend
 from features.extract.feature import Extractor, VideoInput
 from features.extract.frames.recipe import FramesRecipe
+from features.extract.motion.bursts import is_stamped_in_bursts
 from features.extract.runtime.devices import configure_machine
 from features.extract.runtime.fallbacks import collect_fallbacks
 from features.extract.runtime.gpu_order import device_of_run
@@ -171,9 +172,9 @@ class Extraction:
             raise file_changed_error(video.path)
 
         files = video_input_digests(video, file_digests(self.scans, video, self.stages.roles))
-        has_gaps = bool(index.gaps)
-        keys = self.stages.keys(index.digest, files, index.rate, has_gaps, video.id)
-        inputs = self.stages.inputs(self.name, index.digest, files, keys, index.rate, has_gaps, video.id)
+        facts = index.rate, bool(index.gaps), video.id, is_stamped_in_bursts(index)
+        keys = self.stages.keys(index.digest, files, *facts)
+        inputs = self.stages.inputs(self.name, index.digest, files, keys, *facts)
         key = keys[self.name]
         self._log_if_corrected(video, key, inputs)
 
