@@ -1,6 +1,7 @@
 """The default detector on an empty scene, and on real footage that invites false alarms."""
 
 import json
+import re
 import shutil
 from pathlib import Path
 
@@ -81,3 +82,33 @@ def test_street_anomalies_outrank_an_ordinary_and_a_shaky_clip(features, shared)
     write_clip(Path("new/shaky.mp4"), crops)
     ranked = sorted(run(features)[1]["events"], key=lambda event: -event["score"])
     assert set(list(dict.fromkeys(event["file"] for event in ranked))[:3]) == {street.name for street in streets}
+
+
+def test_the_alarm_rate_does_not_change_how_a_bag_is_described(features):
+    frames = footage(1, 25)
+    for frame in frames[30:]:
+        frame[54:68, 40:56] = np.random.default_rng(3).integers(0, 40, (14, 16, 3))
+    write(Path("normal/walk.mp4"), footage(1, 20))
+    write(Path("new/bag.mp4"), frames)
+
+    told = set()
+    for rate in (1, 30):
+        _, found = run(features, "--normal", "normal", "--config", FEATURES, f"models.unusual.false_alarms={rate}")
+        (bag,) = (event for event in found["events"] if not event["alarm"])
+        told.add(bag["description"])
+    (description,) = told
+    assert re.fullmatch(r"stationary object: stays for 2\d s; never seen in .*", description)
+
+
+def test_a_test_video_from_another_camera_counts_as_unscored(features):
+    Path("lobby").mkdir()
+    write(Path("lobby/train/walk.mp4"), footage(1, 20))
+    write(Path("lobby/test/same.mp4"), footage(1, 5))
+    write(Path("lobby/test/other.mp4"), footage(5, 3, seed=2))
+    Path("lobby/labels").mkdir()
+    Path("lobby/labels/all.csv").write_text("Video,Start frame,End frame\nother,10,20\n")
+
+    status, output, errors = features("run", "lobby", "--cores", 1, "--config", FEATURES, "report=table")
+    assert status == 0, errors
+    for text in (output, Path("work/lobby/summary.txt").read_text(), features("runs", "--latex")[1]):
+        assert "30 of 80 frames unscored" in text

@@ -14,7 +14,7 @@ from features.report.results.caveats.earlier import (
     with_training_dataset,
     with_validation,
 )
-from features.report.results.caveats.unscored import with_unscored_frames
+from features.report.results.caveats.unscored import frames_in_outages, with_unscored_frames
 from features.store.library import Library
 from features.store.manifest import Manifest
 
@@ -28,7 +28,12 @@ def read_stored_evaluation(
             result = Evaluation.from_json(artifact.meta["statistics"]["result"])
         except StoreError as error:
             raise StoreError(f"skipping {dataset} in {manifest.path}: {error}; run its config again") from None
-        result = with_unscored_frames(result, artifact.meta["statistics"], manifest.frozen.get("members", {}))
+        result = with_unscored_frames(
+            result,
+            artifact.meta["statistics"],
+            members=manifest.frozen.get("members", {}),
+            in_outages=_frames_in_outages(library, manifest, dataset),
+        )
         has_caveats = RESULTS_ROLE in artifact.meta["inputs"]
         counts_videos = "dataset_caveats" in artifact.meta["statistics"]
     recipes = manifest.frozen.get("models", {})
@@ -38,6 +43,17 @@ def read_stored_evaluation(
     result = with_shared_folds(result, manifest.frozen)
     result = with_training_dataset(result, manifest, library)
     return with_folds(with_validation(result, manifest.asked)), infos
+
+
+def _frames_in_outages(library: Library, manifest: Manifest, dataset: str) -> dict[str, dict[str, int]]:
+    """Only `unusual` has outages, so the scores of other models stay unopened."""
+    counts = {}
+    for label, recipe in manifest.frozen.get("models", {}).items():
+        key = manifest.named.get("scores", {}).get(f"{dataset}/{label}")
+        if recipe["backend"] == "unusual" and key and library.store.has("scores", key):
+            with library.store.open("scores", key) as artifact:
+                counts[label] = frames_in_outages(artifact, manifest.datasets.get(dataset, {}))
+    return counts
 
 
 def _family(manifest: Manifest, label: str) -> str:

@@ -12,7 +12,7 @@ from features.datasets.holdout import scored_split
 from features.errors import StoreError
 from features.evaluate.evaluation import Evaluation
 from features.evaluate.scores import Scores
-from features.models.unusual.recipe import NO_ALARMS_REMARK
+from features.models.unusual.recipe import NO_ALARMS_REMARK, UnusualRecipe
 from features.pipeline.jobs.job import Job
 from features.pipeline.jobs.job_logging import LOGGER
 from features.pipeline.notices.clip_shapes import with_shape_caveats
@@ -39,7 +39,7 @@ from features.pipeline.steps.start_times import start_time_notes
 from features.report.data import ModelInfo, ReportData, VideoFailure
 from features.report.events.files import EVENTS_CSV, EVENTS_JSON, OUTAGES_CSV, remove_other_clips
 from features.report.events.table import CLIP_FOLDER
-from features.report.results.caveats.unscored import with_unscored_frames
+from features.report.results.caveats.unscored import frames_in_outages, with_unscored_frames
 from features.report.results.failures import model_lines
 from features.report.results.figures.curves import FIGURE_FOLDER, remove_other_figures
 from features.report.results.tables import why_no_metrics
@@ -159,7 +159,7 @@ def results_data(run: Run, artifact: Artifact) -> ReportData:
     """Collect what the results table shows."""
     statistics = artifact.meta["statistics"]
     members = {stage.label: stage.members for stage in run.stages.models}
-    evaluation = with_unscored_frames(Evaluation.from_json(statistics["result"]), statistics, members)
+    evaluation = with_unscored_frames(Evaluation.from_json(statistics["result"]), statistics, members, _in_outages(run))
     # No key covers these notes, which name videos that are not evaluated.
     notes = dict.fromkeys([*dataset_notes(run), *_failure_notes(run), *evaluation.notes])
     evaluation = replace(evaluation, notes=tuple(notes))
@@ -175,6 +175,17 @@ def results_data(run: Run, artifact: Artifact) -> ReportData:
         _left_out=run.left_out.counts.get("test", 0),
         _keeps_clips=_may_have_clips_of_full_run(run),
     )
+
+
+def _in_outages(run: Run) -> dict[str, dict[str, int]]:
+    """Return label -> `frames_in_outages`, for the models that recognise cameras."""
+    sources = {video.id: source for video, source in zip(run.videos, run.videos.digests, strict=True)}
+    counts = {}
+    for stage in run.stages.models:
+        if stage.recipe.backend == UnusualRecipe.backend:
+            with run.store.open("scores", run.scores_key(stage)) as artifact:
+                counts[stage.label] = frames_in_outages(artifact, sources)
+    return counts
 
 
 def _may_have_clips_of_full_run(run: Run) -> bool:
