@@ -138,6 +138,8 @@ def test_sampled_frames_are_compared_by_their_times(add, runs):
     add(label="shifted", every=2, labels=SHIFTED)
     sets = label_sets(runs)
     assert sets["all"] == sets["sampled"] != sets["shifted"]
+    assert "sample different frames of the same videos" in runs("--compare", "all", "sampled")
+    assert "different videos or labels" in runs("--compare", "all", "shifted")
 
 
 def test_fewer_videos_are_another_ground_truth_unless_a_caveat_counts_them(add, runs):

@@ -2,7 +2,6 @@
 
 import math
 import re
-import string
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -28,6 +27,7 @@ from features.utils.text.formatting import format_count, format_percent
 # Models whose score curves are switched on at first, beside the best baseline; more curves would hide each other.
 MAX_MODEL_CURVES = 3
 MAX_SUMMARY_BASELINES = 3  # in the short table
+_SEED_SUFFIXES = re.compile(r" -?\d+$"), re.compile(r"[\s,.:#=_/-]*(seed)?[\s:#=_-]*\d*$", re.IGNORECASE)
 
 
 @dataclass(frozen=True)
@@ -79,11 +79,13 @@ class SeedFamily:
 
     @property
     def name(self) -> str:
-        """The members' common name, without a trailing number or "seed" suffix."""
+        """The label to which `seeds` has added a space and a number, or else the stem of hand-numbered names."""
         names = [member.system for member in self.members]
-        gap = rf"[\s{re.escape(string.punctuation)}]*"  # not \W, which takes a combining mark too
-        stems = {re.sub(rf"{gap}(seed)?{gap}\d*$", "", name, flags=re.IGNORECASE) for name in names}
-        return names[0] if len(names) == 1 or len(stems) > 1 else stems.pop() or names[0]
+        for suffix in _SEED_SUFFIXES:
+            stems = {suffix.sub("", name) for name in names}
+            if len(stems) == 1 < len(names):
+                return stems.pop() or names[0]
+        return names[0]
 
     @cached_property
     def mean(self) -> ResultRow:

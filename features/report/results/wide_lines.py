@@ -16,7 +16,7 @@ from features.report.results.columns import LOCALISATION_METRICS, MetricColumn
 from features.report.results.latex import escape, format_value, varied_features
 from features.report.results.leads import TRAINED_MODEL
 from features.report.results.networks import describe_differences
-from features.report.results.options import grid_value_key, split_grid_label, stated_grid_values
+from features.report.results.options import grid_value_key, split_grid_label
 from features.report.results.quoted import Quoted
 from features.report.results.rows import (
     FRAME_METRICS,
@@ -71,9 +71,8 @@ def model_lines(rows: Sequence[Row], metrics: Metrics, leads: Sequence[RivalLead
 
 def _model_line(name: str, results: _Results, metrics: Metrics, leads: Mapping[Hashable, RivalLead]) -> Line:
     first = next(iter(results.values()))
-    stem, options = split_grid_label(first["model"])
-    stated = stated_grid_values(options, (first["options"] or {}) | (first["feature_options"] or {}))
-    line = Line(escape(name.replace(first["model"], stem, 1)), MODEL, options=stated)
+    stem, labelled = split_grid_label(first["model"])
+    line = Line(escape(name.replace(first["model"], stem, 1)), MODEL, options=first.get("grid") or labelled)
 
     for column, row in results.items():
         defined = [metric for metric in metrics[column] if row.get(metric.key) is not None]
