@@ -6,7 +6,6 @@ from features.evaluate.events.ranking import DescribedEvent
 from features.evaluate.scores import AlarmThreshold
 from features.report.data import ReportData, VideoFailure, WorkStats
 from features.report.events import alarm_status
-from features.report.events.alarm_status import describe_uncalibrated
 from features.report.events.table import EventTable, Span, event_span
 from features.report.results.failures import failure_lines, model_lines
 from features.report.sections.cards import highlighted_events
@@ -15,6 +14,7 @@ from features.utils.text.layout import align_columns
 
 COLUMNS = ("feature", "videos", "computed", "reused", "failed", "time", "bytes")
 MAX_LISTED_OUTAGES = 5
+MAX_LISTED_VISITS = 5
 MAX_SENSITIVITY_LINES = 8  # there are several for each camera
 MAX_VIDEOS_PER_REMARK = 3  # videos listed per remark; the report shows the remark on each video's card
 
@@ -72,7 +72,8 @@ def describe_top_events(data: ReportData, most: int = 3) -> list[str]:
     # A baseline has curves, but no events. Where footage went unchecked, the lack of events means nothing.
     searched = any(model in video.moments for video in data.videos)
     blind = data._left_out or any(video.outages.get(model) for video in data.videos)
-    return lines or (["nothing stands out"] if searched and not blind else [])
+    visited = any(day.visits for day in data.days)
+    return lines or (["nothing stands out"] if searched and not (blind or visited) else [])
 
 
 def _format_interval(span: Span) -> str:
@@ -92,7 +93,7 @@ def _format_when(span: Span) -> str:
 
 
 def describe_status(data: ReportData, table: EventTable) -> list[str]:
-    """Return the opening lines: how many alarms there are, where alarms were off, and how sensitive the model is."""
+    """Return the opening lines: the verdict, its visits and outages, and how sensitive the model is."""
     outages = alarm_status.outages_to_list(table)
     lines = [
         "  " + "  ".join(filter(None, (each.span.video.id, each.interval, each.cause, _format_when(each.span))))
@@ -106,8 +107,14 @@ def describe_status(data: ReportData, table: EventTable) -> list[str]:
             lines.append(f"{len(data.sensitivity) - MAX_SENSITIVITY_LINES:,} more such notes are in the report.")
     if table.status != "off":
         lines.append(f"Alarm threshold: {data.thresholds[table.model].rule}.")
-    headlines = (alarm_status.describe_alarms(table), alarm_status.describe_outages(table))
-    return [*filter(None, (*headlines, describe_uncalibrated(table))), *lines]
+    return [*alarm_status.build_verdict(table).lines, *_visit_lines(table), *lines]
+
+
+def _visit_lines(table: EventTable) -> list[str]:
+    lines = [f"  {visit.video}  visit  ({visit.when})" for visit in table.visits[:MAX_LISTED_VISITS]]
+    if len(table.visits) > len(lines):
+        lines.append(f"  and {len(table.visits) - len(lines):,} more in events.json")
+    return lines
 
 
 def _event_fields(event: DescribedEvent, model: str, threshold: AlarmThreshold | None) -> tuple[str, str]:

@@ -53,4 +53,4 @@ def test_a_sampled_folder_of_images(
 
 def test_the_axis_of_a_chart_counts_source_frames() -> None:
     video = ReportVideo("hall", 50, numbers=np.arange(50) * 4)
-    assert time_ticks(video) == [(0, "0"), (25, "50"), (50, "100"), (75, "150")]
+    assert time_ticks(video) == [(0, "frame 0"), (25, "50"), (50, "100"), (75, "150")]

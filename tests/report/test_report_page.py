@@ -85,7 +85,7 @@ def test_a_policy_forbids_loading_and_other_scripts(html: str, page: Page):
 def test_large_previews_are_stored_next_to_the_page(html: str):
     page = Page(render_page(replace(sample(), files={})))
     assert {preview["src"] for preview in page.all("video")} == {"films/a.mp4"}
-    assert "The previews are in the folder films next to this page; keep the two together." in page.text
+    assert "Some previews are in the folder films next to this page; keep the two together." in page.text
     assert "img-src data: 'self' file:; media-src data: 'self' file:;" in str(page.all("meta"))
     assert "a single file" in html
 

@@ -1,11 +1,48 @@
-"""The headline on alarms and outages, in the same words for the terminal, the page and the JSON."""
+"""The verdict on a run, in the same words for the terminal, the summary, the page and the JSON."""
+
+from dataclasses import dataclass
 
 from features.report.events.table import EventTable, ListedOutage
 from features.utils.text.formatting import format_count
 
 
-def describe_alarms(table: EventTable) -> str:
-    """Return the number of alarms. It is "" if there is none and anything went unchecked: that is no all-clear."""
+@dataclass(frozen=True)
+class Verdict:
+    """What was found and what went unchecked, as sentences. Each is "" if there is nothing to say.
+
+    alarms        their number; without any, only an all-clear has this sentence
+    visits        the number of visits at unusual hours
+    outages       where alarms were off, and why, and what `limit` left out
+    hours         why unusual hours were not checked
+    uncalibrated  what cannot raise an alarm yet, while the rest can
+    """
+
+    alarms: str
+    visits: str
+    outages: str
+    hours: str
+    uncalibrated: str
+
+    @property
+    def lines(self) -> list[str]:
+        """The sentences, findings first."""
+        return list(filter(None, (self.alarms, self.visits, self.outages, self.hours, self.uncalibrated)))
+
+
+def build_verdict(table: EventTable) -> Verdict:
+    """Return the verdict that every output shows."""
+    visits = f"{format_count(len(table.visits), 'visit')} at an hour that is usually quiet."
+    outages = (_describe_left_out(table), _describe_alarms_off(table), _describe_rest(table))
+    return Verdict(
+        alarms=_describe_alarms(table),
+        visits=visits if table.visits else "",
+        outages=" ".join(filter(None, outages)),
+        hours=table.unchecked_hours,
+        uncalibrated=_describe_uncalibrated(table),
+    )
+
+
+def _describe_alarms(table: EventTable) -> str:
     videos = format_count(len(table.videos), "video")
     if table.alarms:
         alarmed = {stretch.video.id for alarm in table.alarms for stretch in alarm.span.stretches}
@@ -13,19 +50,11 @@ def describe_alarms(table: EventTable) -> str:
     return f"No alarms in {videos}." if table.status == "clear" else ""
 
 
-def describe_outages(table: EventTable) -> str:
-    """Say where alarms were off, and why, and what `limit` left out; "" if all footage was checked."""
-    return " ".join(filter(None, (_describe_left_out(table), _describe_alarms_off(table))))
-
-
 def _describe_left_out(table: EventTable) -> str:
     if not table._left_out:
         return ""
     videos = format_count(len(table.videos) + table._left_out, "video")
-    sentence = f"With limit={table._limit}, {table._left_out:,} of {videos} went unchecked."
-    if table.status == "incomplete" and not table.outages:
-        return f"{sentence} Nothing was found in the remaining footage."
-    return sentence
+    return f"With limit={table._limit}, {table._left_out:,} of {videos} went unchecked."
 
 
 def _describe_alarms_off(table: EventTable) -> str:
@@ -35,15 +64,23 @@ def _describe_alarms_off(table: EventTable) -> str:
     if not table.outages:
         return ""
     affected = f"{len(table.outages_by_video):,} of {format_count(len(table.videos), 'video')}"
-    rest = "" if table.alarms else " Nothing was found in the remaining footage."
+    return f"Alarms were OFF for all or part of {affected} ({causes})."
+
+
+def _describe_rest(table: EventTable) -> str:
+    """Speak only of alarms: the checked footage may still have events that cannot raise one."""
+    if table.status == "incomplete":
+        return "The remaining footage raised no alarm."
     if table.alarms and any(outage.state == "frozen" for outage in table.outages):
-        rest = " A frozen image is still scored, in case the scene is only quiet, so it can raise an alarm."
-    return f"Alarms were OFF for all or part of {affected} ({causes}).{rest}"
+        return "A frozen image is still scored, in case the scene is only quiet, so it can raise an alarm."
+    return ""
 
 
-def describe_status(table: EventTable) -> str:
-    """Return the whole headline in one line."""
-    return " ".join(filter(None, (describe_alarms(table), describe_outages(table), describe_uncalibrated(table))))
+def _describe_uncalibrated(table: EventTable) -> str:
+    if not table.uncalibrated or table.status == "off":
+        return ""
+    reasons = ", ".join(f"'{reason}'" for reason in table.uncalibrated)
+    return f"Alarms for {reasons} need more normal footage in which people or vehicles pass."
 
 
 def outages_to_list(table: EventTable) -> list[ListedOutage]:
@@ -56,11 +93,3 @@ def describe_missing_clips(table: EventTable) -> str:
     missing = sum(not alarm.clip for alarm in table.alarms)
     causes = "the highest-scoring alarms used up the preview budget, or the frames could not be read"
     return f"no clip for {missing:,} of {format_count(len(table.alarms), 'alarm')}: {causes}" if missing else ""
-
-
-def describe_uncalibrated(table: EventTable) -> str:
-    """Name what cannot raise an alarm yet, while the rest can; "" if there is nothing."""
-    if not table.uncalibrated or table.status == "off":
-        return ""
-    reasons = ", ".join(f"'{reason}'" for reason in table.uncalibrated)
-    return f"Alarms for {reasons} need more normal footage in which people or vehicles pass."

@@ -7,8 +7,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from features.report.data import ReportData, ReportVideo
-from features.report.events.alarm_status import describe_missing_clips, describe_status
+from features.report.data import OffHoursActivity, ReportData, ReportVideo
+from features.report.events.alarm_status import build_verdict, describe_missing_clips
 from features.report.events.table import (
     CLIP_FOLDER,
     CLIP_NAME,
@@ -47,12 +47,13 @@ def write_event_files(folder: Path, data: ReportData, table: EventTable) -> None
 def event_document(data: ReportData, table: EventTable) -> dict[str, Any]:
     """Return the content of `events.json`. If nothing was checked, the number of alarms is None rather than 0."""
     threshold = data.thresholds.get(table.model)
+    videos = {video.id: video for video in table.videos}
     return {
         "dataset": data.dataset,
         "model": table.model if data.models else None,
         "status": table.status,
         "complete": table.status != "off" and not table.has_unchecked_footage,
-        "headline": describe_status(table),
+        "headline": " ".join(build_verdict(table).lines),
         "videos": len(table.videos),
         "alarms": None if table.status == "off" else len(table.alarms),
         "threshold": threshold.value if threshold else None,
@@ -62,6 +63,19 @@ def event_document(data: ReportData, table: EventTable) -> dict[str, Any]:
         "notes": [*data.remarks.get(table.model, ()), *filter(None, [describe_missing_clips(table)])],
         "outages": [_outage_record(outage) for outage in table.outages],
         "events": [_event_record(event) for event in table.events],
+        "visits": [_visit_record(visit, videos[visit.video]) for visit in table.visits],
+    }
+
+
+def _visit_record(visit: OffHoursActivity, video: ReportVideo) -> dict[str, Any]:
+    frame = video._frame_at(visit.at)
+    return {
+        "file": video.file,
+        "video": video.id,
+        "camera": video.camera or None,
+        "peak": _round(video.delay + visit.at),
+        "peak_time": _format_time(video, frame),
+        "seconds": _round(visit.seconds),
     }
 
 

@@ -11,7 +11,8 @@ from functools import cached_property
 
 from features.evaluate.events.ranking import DescribedEvent
 from features.evaluate.scores import Outage
-from features.report.data import Preview, ReportData, ReportVideo
+from features.report.data import OffHoursActivity, Preview, ReportData, ReportVideo
+from features.report.events.visits import describe_unchecked_hours
 from features.utils.text.formatting import format_timestamp
 
 CLIP_FOLDER = "alarm-clips"  # next to the report
@@ -154,6 +155,8 @@ class EventTable:
     model   "" if no model scored the videos
     videos  all videos that were to be scored, in that order
     uncalibrated  the reasons that cannot raise an alarm on some camera, for lack of normal footage
+    visits  activity at unusual hours, which only the first model reports
+    unchecked_hours  why the time of day was not checked; "" if it was, or if no video has one
     """
 
     model: str
@@ -161,6 +164,8 @@ class EventTable:
     events: Sequence[ListedEvent]
     outages: Sequence[ListedOutage]
     uncalibrated: Sequence[str] = ()
+    visits: Sequence[OffHoursActivity] = ()
+    unchecked_hours: str = ""
     _limit: int | None = field(default=None, repr=False, kw_only=True)  # both as in `ReportData`
     _left_out: int = field(default=0, repr=False, kw_only=True)
 
@@ -180,11 +185,13 @@ class EventTable:
 
     @property
     def status(self) -> str:
-        """`alarm`; else `clear` if everything was checked, `incomplete` if only a part was, and `off` if nothing."""
+        """`alarm` or `visit` if there is one; else `clear`, `incomplete` or `off`, by how much was checked."""
         if self.alarms:
             return "alarm"
         if not any(map(self._was_checked, self.videos)):
             return "off"
+        if self.visits:
+            return "visit"
         return "incomplete" if self.has_unchecked_footage else "clear"
 
     @property
@@ -226,12 +233,15 @@ def build_event_table(data: ReportData, model: str | None = None) -> EventTable:
     events.sort(key=lambda event: (order[event.span.video.id], event.span.start[1]))
     outages = [outage for video in videos for outage in _video_outages(data, video, model)]
     uncalibrated = data.thresholds[model].uncalibrated if model in data.thresholds else ()
+    days = data.days if model in data.scorers[:1] else ()
     return EventTable(
         model,
         videos,
         list(_with_clips(events, model)),
         _join_outages(outages),
         uncalibrated,
+        visits=[visit for day in days for visit in day.visits],
+        unchecked_hours=describe_unchecked_hours(data),
         _limit=data._limit,
         _left_out=data._left_out,
     )

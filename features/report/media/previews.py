@@ -33,7 +33,6 @@ H264_CRF = 30  # H.264 constant rate factor: 0 is lossless, 51 is the worst
 JPEG_QUALITY = 75
 MIN_KEYFRAME_INTERVAL = 5  # minimum number of frames between keyframes
 TICKS_PER_SECOND = 1000  # time base of a preview, in ticks per second
-MAX_EMBEDDED_BYTES = 30_000_000  # total size above which media files are linked instead of embedded
 _SKELETON_BLOCK_FRAMES = 500  # frames whose poses are read at a time
 
 _FrameWriter = Callable[[int, np.ndarray], None]
@@ -228,13 +227,6 @@ def _encoder(path: Path, height: int, width: int, rate: float) -> Iterator[Calla
 
         yield encode
         file.mux(stream.encode())
-
-
-def read_embedded_files(folder: Path, paths: Collection[str]) -> dict[str, bytes]:
-    """Read media files for embedding in the page, by path. Returns nothing if their total size is too large."""
-    files = {path: folder / Path(path).name for path in paths}
-    total_bytes = sum(file.stat().st_size for file in files.values())
-    return {path: file.read_bytes() for path, file in files.items()} if total_bytes <= MAX_EMBEDDED_BYTES else {}
 
 
 def remove_unused_previews(folder: Path, paths: Collection[str]) -> None:

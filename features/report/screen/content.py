@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from features.datasets.notes import INCOMPLETE_BENCHMARK
 from features.evaluate.caveats import is_part_of_split
 from features.report.data import ReportData, WorkStats
-from features.report.events.alarm_status import describe_uncalibrated
+from features.report.events.alarm_status import build_verdict
 from features.report.events.table import EventTable
 from features.report.results.caveats.shared import GROUND_TRUTH_NOTICE, UNTRAINED_NOTICE, UNTRAINED_ROW
 from features.report.results.failures import failure_lines, model_lines
@@ -47,7 +47,7 @@ def event_paragraphs(data: ReportData, table: EventTable, status: Sequence[str])
         return []
     events = [f"  {event}" for event in describe_top_events(data)]
     # One headline names all reasons that need more footage. The model has stored a sentence on each.
-    headline = describe_uncalibrated(table)
+    headline = build_verdict(table).uncalibrated
     named = tuple(f"Alarms for '{reason}'" for reason in table.uncalibrated)
     repeats = [line for line in status if headline and line != headline and line.startswith(named)]
     return [[line for line in status if line not in repeats], ["Most unusual events:", *events] if events else []]

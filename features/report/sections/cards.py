@@ -12,7 +12,7 @@ from features.report import charts
 from features.report.charts import ChartLine, CurveSwitch, LineStyle
 from features.report.colours import score_colour_indices, upper_fence
 from features.report.data import PersonTimeline, Preview, ReportData, ReportVideo
-from features.report.events.alarm_status import describe_outages
+from features.report.events.alarm_status import build_verdict
 from features.report.events.table import EventTable, ListedOutage, Span, Stretch, build_event_table, event_span
 from features.report.sections.framecharts import (
     MAX_CURVE_POINTS,
@@ -209,7 +209,7 @@ class CardBuilder:
             len(self._tables[scorer].alarms),
             sum(map(bool, alarms)),
             self._data.remarks.get(scorer, ()),
-            describe_outages(self._tables[scorer]),
+            build_verdict(self._tables[scorer]).outages,
         )
 
     def _event_view(self, video: ReportVideo, event: DescribedEvent, scorer: str) -> EventView:

@@ -48,7 +48,8 @@ def time_ticks(video: ReportVideo) -> list[tuple[float, str]]:
     total = int(numbers.max(initial=-1)) + 1
     step = next(step for step in sizes if total <= MAX_TICKS * step)
     rows = np.arange(video.frames)
-    return [(100 * float(np.interp(at, numbers, rows)) / video.frames, f"{at:,}") for at in range(0, total, step)]
+    labels = {at: f"{at:,}" if at else "frame 0" for at in range(0, total, step)}
+    return [(100 * float(np.interp(at, numbers, rows)) / video.frames, label) for at, label in labels.items()]
 
 
 def plot_score_curves(

@@ -2,6 +2,7 @@
 
 import csv
 import json
+import re
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -15,7 +16,7 @@ from features.exchange.view.videos import read_predictions
 from features.pipeline.steps.reporting import alarm_clips
 from features.pipeline.steps.reporting.scored_events import ModelScores, with_events
 from features.report import summary
-from features.report.data import ModelInfo, Preview, ReportData, ReportVideo
+from features.report.data import CameraDay, ModelInfo, OffHoursActivity, Preview, ReportData, ReportVideo, VideoFailure
 from features.report.events.files import event_document, write_event_files
 from features.report.events.table import build_event_table
 from features.report.media import previews
@@ -102,6 +103,40 @@ def test_unchecked_footage_is_never_an_all_clear(tmp_path, statistics, status, h
     assert result["alarms"] == (None if status == "off" else 0) and result["headline"].startswith(headline)
     assert summary.describe_status(data, build_event_table(data))[0].startswith(headline) and headline in page
     assert ("No alarms" in page) == (status == "clear")
+
+
+@pytest.mark.parametrize("defect", ["", "cut off"])
+def test_every_output_has_the_visits_and_no_all_clear(tmp_path, defect):
+    data = report(tmp_path, {"a": curve(50), "c": curve(50)})
+    visits = [OffHoursActivity(video, BEGAN[video], 2.0, 1.5) for video in "ac"]
+    day = CameraDay("a", [0.5] * 24, {"2026-12-24": [0.1] * 24}, visits, [9, 11])
+    data = replace(data, days=[day], videos=[data.videos[0], replace(data.videos[1], defect=defect)])
+
+    result = document(data)
+    assert (result["status"], result["complete"], result["alarms"]) == ("visit", not defect, 0)
+    assert [(each["file"], each["peak_time"]) for each in result["visits"]] == [
+        ("a.mp4", "2026-12-24T08:53:02.000"),
+        ("c.mp4", "2026-12-24T11:00:02.000"),
+    ]
+    lines = [*summary.describe_status(data, build_event_table(data)), *summary.describe_top_events(data)]
+    for text in (result["headline"], " ".join(lines), render_page(data)):
+        assert "2 visits at an hour that is usually quiet." in text
+        assert not re.search("No alarms in|[Nn]othing (was found|stands out)", text)
+
+
+def test_every_output_says_that_hours_were_not_checked(tmp_path):
+    data = report(tmp_path, {"a": curve(50)}, sensitivity=["alarms begin"])
+    lines = summary.describe_status(data, build_event_table(data))
+    for text in (document(data)["headline"], " ".join(lines), render_page(data)):
+        assert "Unusual hours were not checked." in text
+
+
+def test_failed_and_damaged_videos_are_told_apart(tmp_path):
+    data = report(tmp_path, {"a": curve(50)}, threshold=None)
+    videos = [replace(data.videos[0], defect="cut off")]
+    page = render_page(replace(data, videos=videos, failures=[VideoFailure("junk", "index", "not a video")]))
+    assert "1 video could not be fully processed</a>: <bdi>junk</bdi>" in page
+    assert "Damaged: cut off" in page[page.index('<figure class="card"') :]
 
 
 def test_unreadable_and_damaged_videos_are_outages(tmp_path):

@@ -13,10 +13,9 @@ import pytest
 
 from features.errors import SourceError
 from features.pipeline.steps.reporting.previews import overview_frames
-from features.report.media import previews
 from features.report.media.footage import Footage
 from features.report.media.overlays import boxes_overlay
-from features.report.media.previews import PreviewSpec, make_previews, read_embedded_files, remove_unused_previews
+from features.report.media.previews import PreviewSpec, make_previews, remove_unused_previews
 from features.utils.files.atomic import ABANDONED_SECONDS
 from features.video.reading import make_index
 from features.video.sampling import Sampling
@@ -126,15 +125,6 @@ def test_encoding_failure_is_a_source_error(footage, tmp_path):
     with pytest.raises(SourceError, match=r"square\.mp4: cannot create a preview"):
         make_previews(footage, [high, preview_spec("b", [1, 2], 1)], tmp_path)
     assert list(tmp_path.iterdir()) == []
-
-
-def test_only_small_previews_are_embedded(tmp_path, monkeypatch):
-    for name in ("a.mp4", "a.jpg"):
-        (tmp_path / name).write_bytes(b"12345")
-    paths = ["films/a.mp4", "films/a.jpg"]
-    assert read_embedded_files(tmp_path, paths) == dict.fromkeys(paths, b"12345")
-    monkeypatch.setattr(previews, "MAX_EMBEDDED_BYTES", 9)
-    assert read_embedded_files(tmp_path, paths) == {}
 
 
 def test_unused_previews_are_removed(tmp_path):

@@ -79,7 +79,7 @@ def test_a_curve_has_gaps_where_there_is_no_score():
     [
         (ReportVideo("v", 250, seconds=10.0), ["0:00", "0:02", "0:04", "0:06", "0:08"]),
         (ReportVideo("v", 9, seconds=7200.0), ["0:00", "30:00", "1:00:00", "1:30:00"]),
-        (ReportVideo("v", 1200), ["0", "500", "1,000"]),
+        (ReportVideo("v", 1200), ["frame 0", "500", "1,000"]),
         (ReportVideo("v", 1, seconds=0.04), ["0:00"]),
     ],
 )
