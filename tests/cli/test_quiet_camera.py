@@ -10,6 +10,7 @@ import pytest
 
 from bench.quiet_cameras import FPS, ROOM_SIZE, read_frames, write_clip
 from features.pipeline.commands import launcher
+from features.report.media import embedding
 from tests.cli.test_camera_changes import FEATURES, footage, write
 from tests.support.in_process import in_this_process
 
@@ -112,3 +113,14 @@ def test_a_test_video_from_another_camera_counts_as_unscored(features):
     assert status == 0, errors
     for text in (output, Path("work/lobby/summary.txt").read_text(), features("runs", "--latex")[1]):
         assert "30 of 80 frames unscored" in text
+
+
+def test_a_run_says_when_its_page_needs_the_folder_of_previews(features, monkeypatch):
+    monkeypatch.setattr(embedding, "MAX_EMBEDDED_BYTES", 40_000)
+    write(Path("normal/walk.mp4"), footage(1, 6))
+    write(Path("new/runner.mp4"), footage(5, 4))
+    output, _ = run(features, "--normal", "normal", "--config", FEATURES)
+    assert "did not fit into report.html; if you send it, include the folder films/" in output
+
+    page = Path("work/new/report.html").read_text()
+    assert 'src="data:image/jpeg' in page and "This preview did not fit into the page" in page
