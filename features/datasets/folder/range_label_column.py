@@ -21,7 +21,7 @@ Three more rules cover columns with other names, and empty cells:
   names that column too.
 - `Normal` in a column that is not read gets a warning, since it may be a label or only a priority. If no column
   decides, and that range starts its video or adjoins another range, the table is rejected. So is a table of such
-  ranges alone, with an unread column of 0 and 1.
+  ranges alone, if its 0 and 1 are in an unread column or would count as classes.
 """
 
 from collections.abc import Collection, Sequence
@@ -168,12 +168,13 @@ class LabelColumn:
 
         A cell `normal` may also be an anomaly's speed or priority, which only gets a warning. It is probably a label
         in one of the rows `segments`, which divide a video into parts, or under a name such as `Activity type`. So
-        is a 0 in a column of 0 and 1, if all ranges are such parts.
+        is a 0 in a column of 0 and 1, if all ranges are such parts. A column of class numbers decides nothing.
         """
-        if self._deciding is not None:
+        deciding = self._deciding
+        if deciding is not None and (deciding.has_labels or not deciding.is_binary):
             return
 
-        for column in self._columns:
+        for column in [deciding] if deciding else self._columns:
             normal = {cell for cell in column.values if stated_meanings([cell]).get(cell) == "normal"}
             if column.is_binary and not _COORDINATE.fits(column.name) and set(self._ranges) <= set(segments):
                 normal.add("0")

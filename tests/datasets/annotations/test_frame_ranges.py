@@ -72,10 +72,18 @@ def test_both_routes_reject_an_ambiguous_numbering(table, read, text, message):
         read(table, text)
 
 
-def test_parts_with_0_and_1_in_an_unknown_column_are_not_all_abnormal(table):
-    with pytest.raises(DatasetError, match=r"row 2: 'flag' is '0', but .* name that column 'Label'"):
-        in_a_run(table, "video,start_frame,end_frame,flag | a,0,9,0 | a,10,19,1 | a,20,39,0 | b,0,39,0")
-    assert in_a_run(table, "video,start_frame,end_frame,camera | a,10,19,0 | b,0,4,1") == [((10, 20),), ((0, 5),)]
+@pytest.mark.parametrize("name", ["flag", "Type", "anomaly_type"])
+def test_parts_with_0_and_1_under_another_name_are_not_all_abnormal(table, name):
+    with pytest.raises(DatasetError, match=rf"row 2: '{name}' is '0', but .* name that column 'Label'"):
+        in_a_run(table, f"video,start_frame,end_frame,{name} | a,0,9,0 | a,10,19,1 | a,20,39,0 | b,0,39,0")
+
+
+@pytest.mark.parametrize("name", ["camera", "Type", "anomaly_type"])
+def test_anomalies_with_0_and_1_under_another_name_are_never_normal(table, name):
+    text = f"video,start_frame,end_frame,{name} | a,10,19,0 | b,0,4,1"
+    assert in_a_run(table, text) == [((10, 20),), ((0, 5),)]
+    with pytest.raises(DatasetError):
+        as_ground_truth(table, text)
 
 
 def draw_table(rng):
