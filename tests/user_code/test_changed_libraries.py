@@ -43,6 +43,19 @@ def test_a_run_trains_it_again_and_says_why(lab, monkeypatch, caplog, keep):
     assert len([*Path("store/trash").rglob("*.model.zarr.zip")]) == 1
 
 
+def test_a_model_stays_if_its_library_is_only_missing(lab, monkeypatch):
+    def find_named(*_):
+        raise ModuleNotFoundError("No module named 'sklearn'", name="sklearn")
+
+    Path("idea.py").write_text(HEAD + MODEL.format(keep="return estimator"))
+    lab.run(**CONFIG)
+    monkeypatch.setattr("features.user_code.object_graph.patch.find_named", find_named)
+    write_video(lab.videos / "test/new.mp4", seed=9)
+
+    assert "sklearn" in run(lab, **CONFIG)[1]["model"]
+    assert not [*Path("store").glob("trash/*")]
+
+
 def test_a_learned_model_stays_and_its_remedy_works(lab, monkeypatch):
     Path("idea.py").write_text(HEAD + MODEL.format(keep="return estimator"))
     lab.run(**CONFIG)

@@ -57,15 +57,23 @@ class NotRebuilt(UserCodeError):
 
 @contextmanager
 def _rebuilding(code: UserCode) -> Iterator[None]:
-    """Raise NotRebuilt for a mismatch in the block. An error of the machine, such as one of CUDA, passes."""
+    """Raise NotRebuilt for a mismatch in the block. A fault of the machine, such as a missing library, passes."""
     try:
         yield
     except LostValueError:
         raise
     except (ImportError, AttributeError, LookupError, TypeError, ValueError) as error:
+        if _lacks_library(error):  # the model is intact, and colleagues may use it
+            raise
         reason = f"{type(error).__name__}: {error}"
         problem = f"the stored model of {code.where} cannot be rebuilt with the installed libraries ({reason})"
         raise NotRebuilt._with_remedy(problem, "to train it again, raise its 'version' and run its config") from error
+
+
+def _lacks_library(error: Exception) -> bool:
+    """Return whether a library cannot be imported at all, rather than having lost one of its modules."""
+    is_submodule = isinstance(error, ModuleNotFoundError) and "." in (error.name or "")
+    return isinstance(error, ImportError) and not is_submodule
 
 
 @dataclass(frozen=True)
