@@ -9,7 +9,7 @@ import numpy as np
 
 from features.pipeline.dry_run.comparison import Reason
 from features.pipeline.dry_run.reasons import find_reasons
-from features.pipeline.dry_run.summary import cost_notes, format_table_and_reasons
+from features.pipeline.dry_run.summary import cost_notes, format_space, format_table_and_reasons
 from features.pipeline.dry_run.table import Row, forecast_rows
 from features.pipeline.estimates.sizes import free_bytes
 from features.pipeline.planning.planner import PlanDraft
@@ -58,7 +58,7 @@ class DryRunSummary:
         run = self._draft.run
         is_whole_plan = all(len(scheduled[rule]) == len(batches) for rule, batches in plan.batches.items())
         if is_whole_plan:
-            return [*format_table_and_reasons(run, self._rows, self._reasons, self._free), *self._notes]
+            return [*format_table_and_reasons(run, self._rows, self._reasons), *self._notes]
         needed = {*self._requested, *(rule for rule, batches in scheduled.items() if batches)}
         for name in reversed(plan.stages.features):
             if name in needed:
@@ -66,7 +66,7 @@ class DryRunSummary:
         rows = [self._scheduled_row(row, scheduled) for row in self._rows if row["feature"] in needed]
         reasons = list(_scheduled_reasons(self._reasons, plan, scheduled))
         note = "this is only the work for these targets; `features plan` shows all, with the time of models"
-        return [*format_table_and_reasons(run, rows, reasons, self._free), note]
+        return [*format_table_and_reasons(run, rows, reasons), format_space(rows, self._free), note]
 
     def _scheduled_row(self, row: Row, scheduled: Scheduled) -> Row:
         """Reduce a row to the videos of the scheduled batches. Time and size shrink with the frames."""

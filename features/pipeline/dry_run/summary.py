@@ -17,7 +17,7 @@ from features.pipeline.dry_run.table import Row, forecast_rows, format_rows, for
 from features.pipeline.estimates.advice import cheaper_choices, feature_notes, is_long_run, unread_work
 from features.pipeline.estimates.costs import GPU_SPEEDUP
 from features.pipeline.estimates.forecast import Forecast
-from features.pipeline.estimates.sizes import free_bytes, work_folder_bytes
+from features.pipeline.estimates.sizes import free_bytes, is_work_on_store_disk, work_folder_bytes
 from features.pipeline.estimates.steps import StepsEstimate, estimate_steps
 from features.pipeline.notices.code_changes import code_notices
 from features.pipeline.planning.moved_folders import folder_notices
@@ -31,19 +31,31 @@ from features.utils.text.formatting import format_count, format_duration, format
 # More models than this with one reason, as in a grid, share a line.
 MAX_EQUAL_LINES = 5
 MAX_ROOT_CAUSES = 3
-_NOTABLE_BYTES = 10**9  # a smaller temporary file gets no line
 REPEATED_STEPS = {"train": "training again", "score": "scoring again"}
 
 
-def format_table_and_reasons(run: Run, rows: Sequence[Row], reasons: Sequence[Reason], free: int) -> list[str]:
-    """Return the lines of the table, the backends, the reasons, and the needed and `free` bytes."""
+def format_table_and_reasons(run: Run, rows: Sequence[Row], reasons: Sequence[Reason]) -> list[str]:
+    """Return the lines of the table, the backends and the reasons."""
     stores = ", ".join(map(str, run.config.store))
     lines = [f"dataset {run.called}, store {stores}", "", format_rows(rows), ""]
     if computed := [row["feature"] for row in rows if row["to_do"]]:
         lines += [describe_computation(run, computed), ""]
     if reasons:
         lines += [*reason_lines(reasons), ""]
-    return [*lines, f"{format_total_size(rows)} needed, {format_size(free)} free"]
+    return lines
+
+
+def format_space(rows: Sequence[Row], free: int, training: int = 0) -> str:
+    """Format the bytes that the features and a `training` need on the store's disk, and the `free` ones."""
+    return f"{format_total_size(rows, training)} needed, {format_size(free)} free"
+
+
+def space_lines(run: Run, rows: Sequence[Row]) -> list[str]:
+    """Return the disk space of a whole plan, and the parts of it that go into the work folder."""
+    needs = work_folder_bytes(run)
+    training = max(needs.values(), default=0) if is_work_on_store_disk(run) else 0
+    parts = [f"{need} of about {format_size(size)} in {run.config.work}" for need, size in needs.items()]
+    return [format_space(rows, free_bytes(run.config.store[0]), training), *parts]
 
 
 def reason_lines(reasons: Sequence[Reason]) -> list[str]:
@@ -164,12 +176,9 @@ def _time_footnotes(forecast: Forecast, rows: Sequence[Row]) -> Iterator[str]:
 
 
 def cost_notes(forecast: Forecast, rows: Sequence[Row]) -> Iterator[str]:
-    """Yield the lines below the table: further costs, and advice."""
+    """Yield the lines below the table: disk space, further costs, and advice."""
     run = forecast.run
-    videos = forecast.footage.videos
-    for need, size in work_folder_bytes(run, videos).items():
-        if size >= _NOTABLE_BYTES:
-            yield f"{need} of about {format_size(size)} in {run.config.work}"
+    yield from space_lines(run, rows)
     if unknown := int(np.count_nonzero(~run.videos.known)):
         indexing = format_duration(remaining_work(forecast, "index")["seconds"])
         yield f"{format_count(unknown, 'video is', 'videos are')} not indexed yet, which takes about {indexing}"
@@ -201,7 +210,7 @@ def _step_times(steps: StepsEstimate) -> Iterator[str]:
 def full_summary(forecast: Forecast, reasons: Sequence[Reason]) -> str:
     """Format the table of stored and remaining work, with reasons, notes and warnings below it."""
     rows = list(forecast_rows(forecast))
-    lines = format_table_and_reasons(forecast.run, rows, reasons, free_bytes(forecast.run.config.store[0]))
+    lines = format_table_and_reasons(forecast.run, rows, reasons)
     return "\n".join([*lines, *cost_notes(forecast, rows), *run_warnings(forecast.run)])
 
 

@@ -49,10 +49,10 @@ def format_rows(rows: Sequence[Row]) -> str:
     return align_table(HEAD, cells)
 
 
-def format_total_size(rows: Sequence[Row]) -> str:
-    """Format the size of these rows, prefixed with "~" if it depends on people who have not been counted yet."""
+def format_total_size(rows: Sequence[Row], more: int = 0) -> str:
+    """Format the size of these rows and `more` bytes, after "~" if it depends on people who are not counted yet."""
     is_assumed = any(row["bytes_assumed"] and row["bytes"] for row in rows)
-    return ("~" if is_assumed else "") + format_size(sum(row["bytes"] for row in rows))
+    return ("~" if is_assumed else "") + format_size(more + sum(row["bytes"] for row in rows))
 
 
 def _format_time(row: Row) -> str:
