@@ -10,6 +10,10 @@ from features.datasets.base import Dataset, Video
 from features.errors import DatasetError
 from features.pipeline.state.dataset.videos import RunVideos
 
+_NO_LABEL_BYTES = b"none"
+# The `labels_digest` of a video without frame labels.
+NO_LABELS = hashlib.sha256(_NO_LABEL_BYTES).hexdigest()
+
 
 def metadata_digest(videos: RunVideos, frames_digest: str, dataset_of: Callable[[Video], Dataset]) -> str:
     """Hash the frame sampling, and the name, split, annotation and frame labels of each usable video."""
@@ -38,4 +42,4 @@ def _label_bytes(dataset: Dataset, video: str, frames: int) -> bytes:
         labels = dataset.labels_for(video, frames)
     except DatasetError:  # the survey reports it, unless frames that cannot be decoded explain it
         return b"invalid"
-    return b"none" if labels is None else np.ascontiguousarray(labels, np.int8).tobytes()
+    return _NO_LABEL_BYTES if labels is None else np.ascontiguousarray(labels, np.int8).tobytes()
