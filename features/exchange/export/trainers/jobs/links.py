@@ -9,7 +9,8 @@ from typing import NamedTuple
 
 from features.errors import UserCodeError
 from features.pipeline.state.training.exports import SharedFiles
-from features.utils.files.atomic import make_folder
+from features.utils.files.atomic import make_folder, remove_path
+from features.utils.files.hashing import file_sha256
 from features.utils.files.output_files import DISK_FULL
 
 # Paths are text in this module, since a training may link half a million files while its GPU waits.
@@ -19,7 +20,7 @@ from features.utils.files.output_files import DISK_FULL
 class _Link(NamedTuple):
     source: str
     inode: int
-    signature: list[int]
+    digest: str
 
 
 class Links:
@@ -32,11 +33,11 @@ class Links:
     def add(self, shared: SharedFiles, paths: Sequence[Path | str]) -> None:
         """Make the files appear under these paths. A path that has its link already keeps it."""
         prefix = f"{shared.folder}{os.sep}"
-        for (name, signature), path in zip(shared.files.items(), map(str, paths), strict=True):
+        for (name, (*_, digest)), path in zip(shared.files.items(), map(str, paths), strict=True):
             if path not in self._made:
                 self._make_folder(path.rpartition(os.sep)[0])
                 _link(source := prefix + name, path)
-                self._made[path] = _Link(source, os.stat(source).st_ino, signature)
+                self._made[path] = _Link(source, os.stat(source).st_ino, digest)
 
     def add_tree(self, shared: SharedFiles, folder: Path) -> None:
         """Make the files and folders appear in `folder`, under their own names."""
@@ -45,13 +46,18 @@ class Links:
         self.add(shared, [f"{folder}{os.sep}{name}" for name in shared.files])
 
     def require_unchanged(self) -> None:
-        """Raise UserCodeError if a file was overwritten. Root may do so although it is read-only."""
-        for path, link in self._made.items():
-            if _has_changed(path, link) or _has_changed(link.source, link):
-                raise UserCodeError(
-                    f"{Path(path).name} in {{data}} was overwritten by this script or another, but all trainings share "
-                    "it; save changed features under another name, and run again"
-                )
+        """Raise UserCodeError if a file's content has changed. Root may write to it although it is read-only."""
+        changed = {path: link for path, link in self._made.items() if _has_changed(path, link)}
+        if not changed:
+            return
+
+        for link in changed.values():  # its time may not show the change to the next training
+            if _is_linked_file(link.source, link):
+                remove_path(Path(link.source))
+        raise UserCodeError(
+            f"{Path(min(changed)).name} in {{data}} was overwritten by this script or another, but all trainings share "
+            "it; save changed features under another name, and run again"
+        )
 
     def list_others(self, folder: Path) -> set[str]:
         """Return the paths of the files under `folder` that are none of the links."""
@@ -88,10 +94,19 @@ def _link(source: str, path: str) -> None:
 
 
 def _has_changed(path: str, link: _Link) -> bool:
-    with suppress(OSError):
-        status = os.stat(path)
-        return status.st_ino == link.inode and [status.st_size, status.st_mtime_ns] != link.signature
+    """Read the file under either of its names. The program may have replaced one, and the user deleted the other."""
+    for name in (path, link.source):
+        with suppress(OSError):
+            if _is_linked_file(name, link):
+                return file_sha256(Path(name)) != link.digest
     return False
+
+
+def _is_linked_file(path: str, link: _Link) -> bool:
+    try:
+        return os.stat(path).st_ino == link.inode
+    except OSError:
+        return False
 
 
 def _list_files(folder: Path) -> Iterator[str]:
