@@ -2,13 +2,16 @@
 
 import logging
 import time
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from itertools import count
+from pathlib import Path
 
 from features.errors import StoreError
 from features.pipeline.jobs.job import sleep
 from features.pipeline.jobs.job_logging import LOGGER
 from features.pipeline.state.run import Run, VideoSelection
+from features.pipeline.state.training.checkpoints import lease_checkpoints
 from features.store.layout import kind_of
 from features.store.store import Store
 from features.utils.text.formatting import format_count
@@ -31,11 +34,28 @@ def artifact_lock(store: Store, kind: str, key: str) -> Iterator[bool]:
                 yield not store.has(kind, key)
                 return
         if not logged:
-            LOGGER.info("%s %s is being computed by another job; waiting for it", kind, key[:12])
-            _NOTICES.warning("waiting for another run or job, which is computing the same results")
+            _announce_wait(kind, key)
             logged = True
         sleep(POLL_SECONDS)
     yield False
+
+
+@contextmanager
+def checkpoints_lock(work: Path, key: str, must_wait: Callable[[], bool]) -> Iterator[bool]:
+    """Acquire the lock of a model's checkpoints. Yields False if another job has it, and `must_wait` returns False."""
+    for attempt in count():
+        with lease_checkpoints(work, key) as acquired:
+            if acquired or not must_wait():
+                yield acquired
+                return
+        if not attempt:
+            _announce_wait("model", key)
+        sleep(POLL_SECONDS)
+
+
+def _announce_wait(kind: str, key: str) -> None:
+    LOGGER.info("%s %s is being computed by another job; waiting for it", kind, key[:12])
+    _NOTICES.warning("waiting for another run or job, which is computing the same results")
 
 
 def wait_for_artifacts(run: Run, lacking: Sequence[tuple[int, str]]) -> list[tuple[int, str]]:

@@ -52,8 +52,15 @@ def overhead_bytes(store: Path) -> dict[str, int]:
 
 
 def folder_bytes(folder: Path) -> int:
-    """Return the total size in bytes of the files under a folder. A symbolic link takes none."""
-    return sum(size(path) for path in folder.rglob("*") if not path.is_symlink())
+    """Return the total size in bytes of the files under a folder. A symbolic link counts by its own blocks."""
+    return sum(_link_bytes(path) if path.is_symlink() else size(path) for path in folder.rglob("*"))
+
+
+def _link_bytes(link: Path) -> int:
+    try:
+        return 512 * link.lstat().st_blocks
+    except FileNotFoundError:
+        return 0
 
 
 def _references(roots: Sequence[Manifest]) -> Iterator[tuple[str, str, str, Iterable[str]]]:

@@ -1,5 +1,6 @@
-"""Where a run's trainings keep their checkpoints, and which of them the next job resumes from."""
+"""Where a run's trainings keep their checkpoints, who may write there, and which of them the next job resumes from."""
 
+from contextlib import AbstractContextManager, suppress
 from pathlib import Path
 
 from features.config.stages import ModelStage
@@ -7,11 +8,53 @@ from features.extract.user_code import UserCodeRecipe
 from features.models.user_model.checkpoints import Checkpoints
 from features.models.user_model.fit_files import changed_entries, read_journal
 from features.pipeline.state.run import Run
+from features.store.leases import acquire_lease
+from features.utils.files.atomic import remove_path, write_text
+
+# A script's `{data}` among its checkpoints, and the file in their `job_folder` that tells it from a folder of a `fit`.
+DATA = "data"
+_DATA_MARK = "has-data"
 
 
 def checkpoints_root(work: Path) -> Path:
     """Return the folder in `work` that has one folder of checkpoints per model key."""
     return work / "checkpoints"
+
+
+def lease_checkpoints(work: Path, key: str) -> AbstractContextManager[bool]:
+    """Try to lock a model's checkpoints for a block. The model's own lease would not do: stores can share `work`."""
+    return acquire_lease(work, f"checkpoints-{key}")
+
+
+def mark_data(checkpoints: Checkpoints) -> None:
+    """Record that a script's job has written `DATA`, and that it is the latest one to use its own."""
+    write_text(checkpoints.job_folder / _DATA_MARK, "")
+
+
+def delete_earlier_data(work: Path) -> None:
+    """Delete the `DATA` of all failed scripts but the latest. Each has a link per feature file, and none is resumed.
+
+    The caller must hold no lease. Then the last of several jobs that fail at once finds all the others' folders free.
+    """
+    has_kept_one = False
+    for mark in _data_marks(work):
+        folder = mark.parent.with_suffix("")
+        with lease_checkpoints(work, folder.name) as is_free:
+            if not (is_free and mark.exists()):
+                continue
+            if has_kept_one:
+                remove_path(folder / DATA)
+                remove_path(mark)
+            has_kept_one = True
+
+
+def _data_marks(work: Path) -> list[Path]:
+    """List the files of `mark_data`, latest first."""
+    times = {}
+    for mark in checkpoints_root(work).glob(f"*.job/{_DATA_MARK}"):
+        with suppress(OSError):  # another job has just deleted it
+            times[mark] = mark.stat().st_mtime_ns
+    return sorted(times, key=times.__getitem__, reverse=True)
 
 
 def is_interrupted(run: Run, stage: ModelStage) -> bool:

@@ -16,6 +16,7 @@ from features.exchange.export.trainers.jobs.layout_export import export_layout
 from features.exchange.export.trainers.jobs.links import Links
 from features.exchange.export.trainers.steps import NO_OPTIONS
 from features.pipeline.planning.run_loader import open_run
+from features.pipeline.state.training.checkpoints import lease_checkpoints
 from features.store.library import Library
 from tests.exchange.export.trainers.jobs.project import EVENTS, OWN
 from tests.support.lab import do, planned, write_video
@@ -94,7 +95,9 @@ def test_after_a_failure_the_lists_lead_to_the_features(project, monkeypatch, fa
     save = "np.savez(out / 'scores.npz', nobody=[1]); sys.exit(os.environ['FATE'] == 'crash')"
     monkeypatch.setenv("DEED", f"(data / 'cache.npy').write_text('large'); {save}")
     entry = OWN | {"layout": "xd", "test_labels": False}
-    with pytest.raises(UserCodeError, match=r"with \{data\} in the subfolder data$") as error:
+    with pytest.raises(
+        UserCodeError, match=r"with \{data\} in the subfolder data, unless a later script fails$"
+    ) as error:
         project.run(models=[entry])
 
     data = Path(re.search(r"stay in (\S+),", str(error.value))[1], "data")
@@ -107,6 +110,33 @@ def test_after_a_failure_the_lists_lead_to_the_features(project, monkeypatch, fa
     monkeypatch.delenv("FATE")
     project.run(models=[entry])
     assert not [*Path("work/checkpoints").glob("*/")]
+
+
+def fail(plan, batch):
+    with pytest.raises(UserCodeError, match="status 1"):
+        do(plan, "train", batch.id)
+    run = open_run(plan.config)
+    return run.model_key(run.stages.model(batch.name))
+
+
+def keys_with_data():
+    return {path.parent.name for path in Path("work/checkpoints").glob("*/data")}
+
+
+def test_only_the_latest_failure_keeps_its_data(project, monkeypatch):
+    project.run(models=[])
+    monkeypatch.setenv("FATE", "crash")
+    plan = project.plan(models=[OWN | {"seeds": [0, 1, 2]}])
+    run_export(plan)
+    Path("work/checkpoints/of-a-class/data").mkdir(parents=True)
+    first, second, third = plan.batches["train"]
+
+    with lease_checkpoints(plan.config.work, running := fail(plan, first)):  # as its next attempt does
+        fail(plan, second)
+        latest = fail(plan, third)
+        assert keys_with_data() == {"of-a-class", running, latest}
+    assert {"of-a-class", fail(plan, second)} == keys_with_data()
+    assert len([*Path("work/checkpoints").glob("*/out/network.pt")]) == 3
 
 
 def test_a_folder_that_a_failed_script_has_linked_to_is_left_alone(project, monkeypatch, tmp_path):
