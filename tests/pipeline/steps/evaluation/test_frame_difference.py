@@ -11,6 +11,7 @@ from features.evaluate.curves import read_curves
 from features.extract.feature import VideoInput
 from features.extract.frames.stored import StoredFrames
 from features.pipeline.state.receipts import failed_videos, write_receipt
+from features.pipeline.steps import evaluate
 from features.pipeline.steps.evaluation import frame_differences
 from tests.support.lab import Lab, do, order, write_video
 
@@ -71,6 +72,7 @@ def test_it_is_not_stored_from_a_video_that_was_replaced(lab, monkeypatch, frame
         shutil.rmtree(lab.folder / "work" / frame_differences.CACHE_FOLDER)
         write_video(lab.videos / "test" / "a.mp4", frames=frames, seed=5)
 
+    monkeypatch.setattr(evaluate, "require_planned_dataset", lambda *_: None)  # as if it were replaced after that check
     with pytest.raises(Transient, match="changed while"):
         run(lab, monkeypatch, replace_video, features={"boxes": "motion"})
     assert not list(lab.folder.glob("store/objects/*/*.video_scores.*"))
