@@ -157,9 +157,7 @@ def main() -> None:
         settings = Settings(device, Path(folder), args.cores, compiles=not args.no_compile)
         results = run(settings, args.groups, output_path(args))
 
-    print(f"\n{format_targets(list_targets(results))}")
-    if not settings.on_gpu:
-        print("These are tiny sizes on a CPU, which say nothing about the targets.")
+    print(f"\n{format_targets(list_targets(results), settings.on_gpu)}")
     failed = [f"{group}: {case}" for group, rows in results.items() for case, row in rows.items() if "error" in row]
     if failed:
         sys.exit(f"failed: {'; '.join(failed)}")

@@ -14,6 +14,10 @@ NETWORKS = (
 )
 STAGE_PEERS = {"flow": "plain", "clips-ten-crops": "plain", "boxes": "call per frame", "poses": "call per frame"}
 TRAINING_RATIOS = {"train-stgnf": 10, "train-lbrspr": 2}
+LEGEND = """\
+"A / B" says how many times as fast A is as B. "As shipped" has the options of the config `chain`, and "as documented"
+PyTorch's defaults. Each "error" above is relative to our own result, for a network in float32."""
+CPU_NOTE = "These are tiny sizes on a CPU, which say nothing about the targets."
 
 
 def at_least(measure: str, value: float | None, least: float) -> Row:
@@ -88,11 +92,18 @@ def format_value(value: float | bool | None) -> str:
     return "-" if value is None else f"{value:.2f}"
 
 
-def format_targets(targets: list[Row]) -> str:
-    lines = [f"{'measure':52} {'value':>7}  target"]
+def format_verdict(row: Row) -> str:
+    if row["value"] is None:
+        return "not measured"
+    return "met" if row["met"] else "NOT MET"
+
+
+def format_targets(targets: list[Row], on_gpu: bool) -> str:
+    """Return the table of targets. Tiny sizes on a CPU get no verdicts."""
+    lines = [LEGEND if on_gpu else f"{CPU_NOTE}\n{LEGEND}", "", f"{'measure':52} {'value':>7}  target"]
     for row in targets:
-        verdict = "met" if row["met"] else "NOT MET"
-        lines.append(f"{row['measure']:52} {format_value(row['value']):>7}  {row['target']:8} {verdict}")
+        verdict = format_verdict(row) if on_gpu else ""
+        lines.append(f"{row['measure']:52} {format_value(row['value']):>7}  {row['target']:8} {verdict}".rstrip())
     return "\n".join(lines)
 
 

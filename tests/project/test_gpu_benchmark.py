@@ -17,7 +17,7 @@ from bench.gpu.groups import GROUPS, select_groups
 from bench.gpu.inputs import Footage, footage
 from bench.gpu.monitor import Monitor, Sample
 from bench.gpu.settings import TINY, Settings
-from bench.gpu.targets import list_targets
+from bench.gpu.targets import at_least, format_targets, list_targets
 from bench.gpu.turns import GroupProcess, split_into_waves
 
 pytestmark = pytest.mark.integration
@@ -91,7 +91,14 @@ def test_a_failure_gives_an_exit_status_after_the_table(monkeypatch, capsys):
     monkeypatch.setattr(sys, "argv", ["gpu", "--device", "cpu"])
     with pytest.raises(SystemExit, match=r"^failed: flow: ours$"):
         command.main()
-    assert "NOT MET" in capsys.readouterr().out
+    printed = capsys.readouterr().out
+    assert "flow: ours / plain" in printed
+    assert "not measured" not in printed  # a CPU gets no verdicts
+
+
+@pytest.mark.parametrize(("value", "verdict"), [(2.5, "met"), (1.5, "NOT MET"), (None, "not measured")])
+def test_the_verdict_on_a_gpu(value, verdict):
+    assert format_targets([at_least("flow", value, 2)], on_gpu=True).endswith(f"  {verdict}")
 
 
 @pytest.mark.parametrize("arguments", ["--device cpu", "flow", "--no-compile", "--cores 3", ""])
