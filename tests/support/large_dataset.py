@@ -33,4 +33,5 @@ def large_chain(folder: Path, **changes: object) -> Config:
             for number in range(count):
                 (videos / f"{number:03}.mp4").write_bytes(_blank_video() + f"{split}{number:03}".encode())
     paths = {"root": folder / "videos", "store": folder / "store", "work": folder / "work", "weights": folder}
-    return read_config({**read_yaml(PROJECT / "config" / "chain.yaml"), **paths, "device": "cuda", **changes})
+    machine = {"device": "cuda", "force": True}  # nothing is computed, so the free disk space must not matter
+    return read_config({**read_yaml(PROJECT / "config" / "chain.yaml"), **paths, **machine, **changes})
