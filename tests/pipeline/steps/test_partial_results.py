@@ -34,6 +34,8 @@ def rows(capsys, *words):
 
 
 def test_failed_and_unlabelled_videos_are_a_caveat_everywhere(lab, capsys):
+    for speed, video in enumerate(sorted(lab.videos.glob("*/*.mp4")), start=2):
+        write_video(video, speed=speed)  # one background, since an unrecognised camera has a caveat of its own
     lab.run(**UNUSUAL)
     assert {row["caveat"] for row in rows(capsys)} == {""}
     for split in ("train", "test"):
