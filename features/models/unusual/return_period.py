@@ -146,7 +146,8 @@ def below_threshold(scores: np.ndarray, threshold: float) -> np.ndarray:
     >>> below_threshold(np.array([1.0, 10.0, 1000.0]), 10).round(2).tolist()
     [1.0, 8.97, 9.9]
     """
-    start, room = CAP_START * threshold, (CAP_END - CAP_START) * threshold
+    start = CAP_START * threshold
+    room = (CAP_END - CAP_START) * threshold
     excess = np.maximum(scores - start, 0)
     return np.asarray(np.minimum(scores, start) + room * excess / (excess + room))
 
@@ -157,7 +158,8 @@ def uncapped(score: float, threshold: float) -> float:
     >>> [round(uncapped(score, 10), 1) for score in (1.0, 8.974, 12.0)]
     [1.0, 10.0, 12.0]
     """
-    start, end = CAP_START * threshold, CAP_END * threshold
+    start = CAP_START * threshold
+    end = CAP_END * threshold
     if not start < score < end:
         return score
     return start + (end - start) * (score - start) / (end - score)
