@@ -270,7 +270,7 @@ def test_invalid_onnx_file_is_rejected(tmp_path):
 def test_missing_onnxruntime_gives_an_install_hint(monkeypatch, tmp_path):
     (tmp_path / "x.onnx").write_bytes(b"never opened")
     monkeypatch.setitem(__import__("sys").modules, "onnxruntime", None)
-    with pytest.raises(PackageMissing, match="pip install onnxruntime"):
+    with pytest.raises(PackageMissing, match=r"needs onnxruntime, which is not installed; run .*pip install"):
         detector(tmp_path, "x.onnx").load(Machine())
 
 
