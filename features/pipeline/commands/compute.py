@@ -23,7 +23,6 @@ from features.datasets.folder.dataset import Folder
 from features.datasets.precomputed.boxes import with_frame_offsets
 from features.errors import ConfigError, ConfigErrors, SourceError, StoreError, Transient, WeightsUnavailable
 from features.extract.motion.bursts import is_stamped_in_bursts
-from features.extract.pretrained.on_demand import fetch_on_demand
 from features.extract.pretrained.weights import allow_missing_weights
 from features.extract.user_function import own_environment
 from features.installation import find_config_file
@@ -223,7 +222,7 @@ def _require_weights(run: Run) -> None:
     """Raise one WeightsUnavailable for all weights that the missing features need."""
     pending = [name for name in run.stages.features if not run.present[name][0]]
     missing = [weights for name in pending for weights in own_missing_weights(run.stages, name)]
-    if missing and not fetch_on_demand(missing, run.config.weights):
+    if missing:
         raise WeightsUnavailable(describe_missing_weights(missing, run.config))
 
 

@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from features.config.schema import Config
 from features.errors import ConfigError, WeightsUnavailable
 from features.extract.pretrained.missing import can_download, download_all, weights_table
-from features.extract.pretrained.on_demand import fetch_on_demand
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
 from features.pipeline.checks.trainers import trainer_problems
 from features.pipeline.planning.inspection import inspect_run
@@ -25,8 +24,6 @@ def get_missing_weights(run: Run, agreed: bool) -> bool:
         return False
     if problems := trainer_problems(run, in_this_environment=False):  # a download would be in vain
         raise ConfigError("\n".join(problems))
-    if fetch_on_demand(missing, run.config.weights):
-        return True
     if not (agreed or can_ask()) or not any(map(can_download, missing)):
         flag = "\nOr add --get-weights to this command." if all(map(can_download, missing)) else ""
         raise WeightsUnavailable(describe_missing_weights(missing, run.config) + flag)
