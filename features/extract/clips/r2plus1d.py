@@ -22,10 +22,14 @@ class R2Plus1dRecipe(NetworkRecipe):
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """Load the network without its classifier."""
-        from features.extract.clips.networks.r2plus1d_network import R2Plus1d
+        from torch import nn
+
         from features.extract.runtime.accelerate import optimize_for_inference
         from features.extract.runtime.networks import NumpyRunner, build_network
+        from features.extract.runtime.torchvision_shim import import_torchvision
 
-        network = build_network(R2Plus1d, self.weights, self.seed, "torchvision's r2plus1d_18")
-        maps = optimize_for_inference(network.layers().to(device))
+        build = import_torchvision("torchvision.models.video").r2plus1d_18
+        network = build_network(build, self.weights, self.seed, "torchvision's r2plus1d_18")
+        layers = nn.Sequential(network.stem, network.layer1, network.layer2, network.layer3, network.layer4)
+        maps = optimize_for_inference(layers.to(device))
         return {"rgb": NumpyRunner(lambda clips: maps(clips).mean((2, 3, 4)), device, self.precision)}
