@@ -24,7 +24,7 @@ from bench.unusual import PROJECT, run
 from features.config.defaults import DEFAULT_MOTION
 from features.config.files.writer import write_config
 from features.config.schema import read_config_keys
-from features.report.results.rows import entry_rows
+from features.report.results.rows import entry_rows, with_joined_caveats
 from features.report.runs.rows import list_runs, run_entries
 from features.store.library import Library
 
@@ -95,7 +95,8 @@ def measure(part: str, root: Path, folder: Path, cores: int) -> list[dict[str, A
     changes = {"features": features, "models": [experiment.model], "report": "table"}
     write_config(work / "config.yaml", {**keys, **paths, **changes})
     run(work / "config.yaml", cores)
-    rows = entry_rows(run_entries(list_runs(Library(folder / "store", project=work))))
+    entries = run_entries(list_runs(Library(folder / "store", project=work)))
+    rows = map(with_joined_caveats, entry_rows(entries))
     return [{column: in_percent(row[column]) for column in COLUMNS if row.get(column) is not None} for row in rows]
 
 

@@ -125,7 +125,7 @@ def _benchmark_column(rows: Sequence[Row], dataset: str, protocol: str, metric: 
     """Return the column whose results all cover the whole benchmark. Of two, neither is known to have its labels."""
     results = [row for row in rows if (row["dataset"], row["protocol"]) == (dataset, protocol)]
     in_localisation = metric in LOCALISATION_METRICS
-    departing = [row for row in results if departs_from_benchmark(row["caveat"].split("; "), in_localisation)]
+    departing = [row for row in results if departs_from_benchmark(row["caveat"], in_localisation)]
     whole = set(map(group_of, results)).difference(map(group_of, departing))
     return whole.pop() if len(whole) == 1 else None
 
@@ -180,8 +180,8 @@ def _with_shared_grid_caveat(rows: Sequence[Row]) -> list[Row]:
     best = {row["identity"] for row in rows if OPTIONS_FROM_TEST_LABELS in row["caveat"]}
 
     def marked(row: Row) -> Row:
-        caveats = dict.fromkeys([OPTIONS_FROM_TEST_LABELS, *filter(None, row["caveat"].split("; "))])
-        return {**row, "caveat": "; ".join(caveats)}
+        caveats = dict.fromkeys([OPTIONS_FROM_TEST_LABELS, *row["caveat"]])
+        return {**row, "caveat": tuple(caveats)}
 
     return [marked(row) if row["identity"] in best else row for row in rows]
 
@@ -196,7 +196,7 @@ def _label(row: Row, rows: Sequence[Row]) -> str:
 
 def _training_data(row: Row) -> list[str]:
     """Return the caveat that names a `learned` model's dataset; none if it was trained on the evaluated one."""
-    return [caveat for caveat in row["caveat"].split("; ") if is_trained_on_dataset(caveat)]
+    return [caveat for caveat in row["caveat"] if is_trained_on_dataset(caveat)]
 
 
 def _align(columns: Mapping[Column, Sequence[Row]]) -> list[_Results]:
@@ -236,10 +236,10 @@ def _notes(row: Row, key: str, line: _Results) -> list[str]:
     return [
         seeds if row["role"] == "model" else row["model"],
         *defect_notes([key]),
-        *filter(None, [override_note(row), varied_features(row), *row["caveat"].split("; ")]),
+        *filter(None, [override_note(row), varied_features(row), *row["caveat"]]),
         *describe_differences(row.get("networks") or {}, [each.get("networks") or {} for each in others]),
     ]
 
 
 def _is_fair(row: Row) -> bool:
-    return not saw_test_labels(row["caveat"].split("; "))
+    return not saw_test_labels(row["caveat"])
