@@ -4,10 +4,10 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from features.datasets.annotations.folder_annotations import format_first_few
 from features.evaluate.caveats import IMPORTED_SCORES, SAME_SCORES, identical_seeds
 from features.evaluate.evaluation import Evaluation, System
 from features.evaluate.result_cache import content_key
+from features.utils.text.layout import MAX_LISTED, join_first
 
 REMEDY = "if your code sets its own seed, give `fit` a parameter `seed` and use that; otherwise one seed is enough"
 IMPORT_REMEDY = "train each with another seed, e.g. with seed=$number in an export's script, or import only one"
@@ -29,7 +29,9 @@ def with_seed_caveats(evaluation: Evaluation, systems: Sequence[System]) -> Eval
     by_remedy = defaultdict(list)
     for system in (system for system in systems if system.name in caveats):
         by_remedy[IMPORT_REMEDY if IMPORTED_SCORES in system.caveats else REMEDY].append(system.name)
-    warnings = [f"seeds gave identical scores ({format_first_few(names)}): {each}" for each, names in by_remedy.items()]
+    warnings = [
+        f"seeds gave identical scores ({join_first(names, MAX_LISTED)}): {each}" for each, names in by_remedy.items()
+    ]
     return replace(_with_caveats(evaluation, caveats), warnings=(*evaluation.warnings, *warnings))
 
 

@@ -10,9 +10,7 @@ from features.datasets.base import Annotation, Video, annotation_of_frames
 from features.datasets.splits import ONE_CLASS_NOTE
 from features.utils.run_lengths import find_runs
 from features.utils.text.formatting import format_count
-from features.utils.text.layout import and_more
-
-MAX_LISTED = 5
+from features.utils.text.layout import MAX_LISTED, join_first
 
 
 def annotation_from(video: str, label: VideoLabel | None, frames: np.ndarray | None) -> Annotation | None:
@@ -53,11 +51,11 @@ def label_summary(labels: Mapping[str, VideoLabel]) -> list[str]:
     counts = Counter(label.category for label in labels.values())
     notes = [
         f"video-level labels: "
-        f"{format_first_few([f'{number:,} {category}' for category, number in counts.most_common()])}"
+        f"{join_first([f'{number:,} {category}' for category, number in counts.most_common()], MAX_LISTED)}"
     ]
     if inferred := sorted({label.category for label in labels.values() if label.inferred}):
         notes.append(
-            f"folders next to the normal one are read as anomaly categories: {format_first_few(inferred)}; "
+            f"folders next to the normal one are read as anomaly categories: {join_first(inferred, MAX_LISTED)}; "
             f"if that is wrong, "
             "label their videos in split.csv, or set the dataset option labels: none"
         )
@@ -69,10 +67,4 @@ def one_class_note(training: Sequence[Video]) -> list[str]:
     abnormal = [video.id for video in training if video.annotation and video.annotation.abnormal]
     if not abnormal:
         return []
-    return [f"{ONE_CLASS_NOTE} {format_count(len(abnormal), 'abnormal video')}: {format_first_few(abnormal)}"]
-
-
-def format_first_few(names: Sequence[str]) -> str:
-    """Format the first few names, followed by the number of remaining ones."""
-    more = and_more(names, MAX_LISTED)
-    return ", ".join(names[:MAX_LISTED]) + more
+    return [f"{ONE_CLASS_NOTE} {format_count(len(abnormal), 'abnormal video')}: {join_first(abnormal, MAX_LISTED)}"]

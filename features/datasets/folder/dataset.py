@@ -26,9 +26,7 @@ from typing import Any
 import numpy as np
 
 from features.datasets.annotations.folder_annotations import (
-    MAX_LISTED,
     annotation_from,
-    format_first_few,
     implicitly_normal,
 )
 from features.datasets.annotations.folder_labels import INTERVALS_FILE
@@ -49,6 +47,7 @@ from features.datasets.timeline import Timelines
 from features.errors import DatasetError
 from features.store.digest import digest
 from features.utils.text.formatting import format_count
+from features.utils.text.layout import MAX_LISTED, join_first
 from features.video.index import VideoIndex
 
 
@@ -170,7 +169,7 @@ class Folder(Dataset):
         abnormal = [video.id for video in self._listing.videos if video.annotation and video.annotation.abnormal]
         self._listing.files.notes.append(
             f"only anomalies are labelled, so {format_count(len(ids), 'unlabelled training video')} "
-            f"will count as normal: {format_first_few(ids)}"
+            f"will count as normal: {join_first(ids, MAX_LISTED)}"
         )
         self._listing.files.notes += second_form_warnings(ids, abnormal, self._listing.paths)
 

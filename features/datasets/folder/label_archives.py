@@ -5,7 +5,6 @@ from pathlib import Path
 
 import numpy as np
 
-from features.datasets.annotations.folder_annotations import format_first_few
 from features.datasets.annotations.folder_labels import map_255_to_1, require_one_abnormal_value
 from features.datasets.annotations.labels import FrameLabels
 from features.datasets.annotations.value_limit import check_archive
@@ -13,6 +12,7 @@ from features.datasets.discovery.videos import normalize_nfc
 from features.datasets.folder.video_names import VideoNames
 from features.errors import DatasetError
 from features.utils.readers.safe_read import reading
+from features.utils.text.layout import MAX_LISTED, join_first
 
 MAX_BYTES = 1 << 30
 
@@ -46,7 +46,7 @@ def read_label_archives(
     for path in _list_archives(folder, names):
         arrays = _read_arrays(path)
         if unknown := [name for name in arrays if not names.find(name)]:
-            notes.append(f"arrays of {path.name} that name no video are ignored: {format_first_few(unknown)}")
+            notes.append(f"arrays of {path.name} that name no video are ignored: {join_first(unknown, MAX_LISTED)}")
         for name in filter(names.find, arrays):
             video = names.identify(name, str(path))
             labels = _as_labels(arrays[name])

@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from features.datasets.annotations.folder_annotations import format_first_few, label_summary, one_class_note
+from features.datasets.annotations.folder_annotations import label_summary, one_class_note
 from features.datasets.annotations.folder_labels import INTERVALS_FILE, LabelFile
 from features.datasets.annotations.label_cells import unused_column_notes
 from features.datasets.annotations.labels import FrameLabels, IntervalLabels
@@ -13,6 +13,7 @@ from features.datasets.base import Video
 from features.datasets.discovery.videos import LABELS_FOLDER
 from features.datasets.folder.files import is_range_table, list_entries, list_tables
 from features.datasets.folder.frame_labels import FolderFrameLabels
+from features.utils.text.layout import MAX_LISTED, join_first
 
 # Names that users commonly give to label files. These are not read, so a note points to `labels/`.
 MISPLACED_LABELS = r"label|labels?\.(csv|txt|tsv|xlsx|ods|npy|npz|json)"
@@ -26,7 +27,7 @@ _LABELS_OF_VIDEO = r"(.+?)(?:[_. -](?:gt|labels?|masks?|annotations?))?\.(?:npy|
 def layout_notes(labels: FolderFrameLabels) -> list[str]:
     """Return notes on the split, and on the videos, files and columns that are not read."""
     files = labels.files
-    beside = format_first_few(_labels_beside_videos(labels)) if files.options.labels != "none" else ""
+    beside = join_first(_labels_beside_videos(labels), MAX_LISTED) if files.options.labels != "none" else ""
     advice = f"frame labels belong in {LABELS_FOLDER}/ID.npy, .csv or .txt"
     if beside and labels.table:
         advice = f"anomalies belong in {labels.table_name}"
@@ -128,12 +129,12 @@ def video_label_notes(videos: Sequence[Video], labels: FolderFrameLabels, trains
     notes += one_class_note([video for video in videos if video.split == "train" or trains_on_test])
     test = (video for video in videos if video.split == "test" and video.id not in framed)
     if coarse := [video.id for video in test if video.annotation and video.annotation.abnormal]:
-        listed = format_first_few(coarse)
+        listed = join_first(coarse, MAX_LISTED)
         scored = labels.files.options.scored
         notes.append(f"abnormal {scored} videos without frame labels count only in the video-level AUC: {listed}")
     if any(isinstance(source, IntervalLabels) for source in framed.values()):
         known = {*framed, *by_video, *labels.unreadable}
         if absent := [video.id for video in videos if video.split == "test" and video.id not in known]:
             advice = f'list normal ones in {INTERVALS_FILE} with "abnormal": []'
-            notes.append(f"videos without labels are not evaluated: {format_first_few(absent)}; {advice}")
+            notes.append(f"videos without labels are not evaluated: {join_first(absent, MAX_LISTED)}; {advice}")
     return notes

@@ -5,7 +5,6 @@ from collections.abc import Mapping
 from functools import cached_property
 from pathlib import Path
 
-from features.datasets.annotations.folder_annotations import format_first_few
 from features.datasets.annotations.video_labels import (
     SPLIT_FOLDERS,
     VideoLabel,
@@ -30,6 +29,7 @@ from features.datasets.splits import (
 from features.errors import DatasetError
 from features.utils.readers.tables import Sheet
 from features.utils.text.formatting import format_count
+from features.utils.text.layout import MAX_LISTED, join_first
 from features.video.image_folders.frame_names import natural_sorted
 
 SPLITS: tuple[Split, ...] = ("train", "test")
@@ -206,7 +206,7 @@ class FolderSplit:
         self.files.notes += duplicate_notes(((shared[name], [name]) for name in skipped), "the option normal")
         if leaks := [f"{twin} and {name}" for name, twin in shared.items() if name not in skipped]:
             self.files.notes.append(
-                f"one video is both trained on as normal and tested: {format_first_few(leaks)}; "
+                f"one video is both trained on as normal and tested: {join_first(leaks, MAX_LISTED)}; "
                 f"remove it from {self.options.normal}"
             )
 

@@ -5,11 +5,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import PurePosixPath
 
-from features.datasets.annotations.folder_annotations import format_first_few
 from features.datasets.folder.range_table import RangeTable, Row
 from features.datasets.folder.video_names import VideoNames
 from features.datasets.splits import PARTS
 from features.errors import DatasetError
+from features.utils.text.layout import MAX_LISTED, join_first
 
 RowsByVideo = dict[str, list[Row]]
 
@@ -108,6 +108,6 @@ def _require_one_per_split(tables: Sequence[str]) -> None:
     splits = [split_in_path(name) for name in tables]
     if None in splits or len(set(splits)) < len(splits):
         raise DatasetError(
-            f"there are several tables of ranges: {format_first_few(tables)}; merge those that list anomalies into "
-            "one, or into one for each split, such as train.csv and test.csv, and move the others away"
+            f"there are several tables of ranges: {join_first(tables, MAX_LISTED)}; merge those that list "
+            "anomalies into one, or into one for each split, such as train.csv and test.csv, and move the others away"
         )

@@ -4,12 +4,12 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path, PurePosixPath
 
-from features.datasets.annotations.folder_annotations import format_first_few
 from features.datasets.discovery.file_types import is_video_name
 from features.datasets.discovery.videos import LABELS_FOLDER, normalize_nfc
 from features.errors import DatasetError
 from features.registry import did_you_mean
 from features.utils.readers.tables import normalize_spaces
+from features.utils.text.layout import MAX_LISTED, join_first
 
 
 def _plain(name: str) -> str:
@@ -104,8 +104,8 @@ class VideoNames:
         videos = self.find(name)
         if len(videos) > 1:
             raise DatasetError(
-                f"{file}: {name!r} fits {format_first_few(videos)}; move or rename the file to match one of these, "
-                f"such as {LABELS_FOLDER}/{videos[0]}{file.suffix}"
+                f"{file}: {name!r} fits {join_first(videos, MAX_LISTED)}; move or rename the file to match one of "
+                f"these, such as {LABELS_FOLDER}/{videos[0]}{file.suffix}"
             )
         return self.identify(name, str(file))
 
@@ -118,5 +118,5 @@ class VideoNames:
                 "correct the name, or remove the entry if the video is missing or its folder is empty"
             )
         if len(videos) > 1:
-            raise DatasetError(f"{where}: {name!r} fits {format_first_few(videos)}; write one of these")
+            raise DatasetError(f"{where}: {name!r} fits {join_first(videos, MAX_LISTED)}; write one of these")
         return videos[0]

@@ -12,13 +12,13 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
-from features.datasets.annotations.folder_annotations import format_first_few
 from features.errors import UserCodeError
 from features.extract.user_code import UserCode
 from features.models.user_model.fit_effects import NotRestored
 from features.models.user_model.fit_files import FitFiles
 from features.user_code.mapping_order import Orders, describe_order, find_reordered
 from features.utils.files.atomic import make_folder, write_text
+from features.utils.text.layout import MAX_LISTED, join_first
 from features.utils.text.quoting import quote_shell
 
 LOGGER = logging.getLogger(__name__)
@@ -183,7 +183,7 @@ class Checkpoints:
             LOGGER.warning(
                 "%s changed since the interrupted training read it; starting again. To keep the old work instead, "
                 "stop this run and repeat it after: %s",
-                format_first_few(changed),
+                join_first(changed, MAX_LISTED),
                 self._set_aside().resume_command,
             )
         shutil.rmtree(self.job_folder, ignore_errors=True)

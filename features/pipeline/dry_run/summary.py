@@ -8,7 +8,6 @@ from functools import cached_property
 import numpy as np
 
 from features.config.trained.notices import learned_notices
-from features.datasets.annotations.folder_annotations import format_first_few
 from features.pipeline.checks.label_lengths import label_warnings
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
 from features.pipeline.dry_run.comparison import Reason
@@ -27,6 +26,7 @@ from features.pipeline.state.run import Run
 from features.pipeline.state.scope import NO_JOBS, WHOLE_PLAN, Scope
 from features.pipeline.state.training.validation_notes import without_unused_notes
 from features.utils.text.formatting import format_count, format_duration, format_rough_duration, format_size, printable
+from features.utils.text.layout import MAX_LISTED, join_first
 
 # More models than this with one reason, as in a grid, share a line.
 MAX_EQUAL_LINES = 5
@@ -71,7 +71,7 @@ def reason_lines(reasons: Sequence[Reason]) -> list[str]:
     for reason, text in own_parts:
         if text:
             is_grid = reason.step in REPEATED_STEPS and len(models[text]) > MAX_EQUAL_LINES
-            lines.append(f"{format_first_few(models[text]) if is_grid else reason.name}: {text}")
+            lines.append(f"{join_first(models[text], MAX_LISTED) if is_grid else reason.name}: {text}")
         lines += [f"{_format_names(group.reasons)}: {group.text}" for group in shared if group.reasons[0] is reason]
     return [*map(printable, dict.fromkeys(lines))]
 
@@ -121,7 +121,7 @@ def _format_names(reasons: Sequence[Reason]) -> str:
     """Name every feature, but only the first few models, of which a grid may have hundreds."""
     features = [reason.name for reason in reasons if reason.step == "compute"]
     others = [reason.name for reason in reasons if reason.step != "compute"]
-    return ", ".join(filter(None, [*features, format_first_few(others)]))
+    return ", ".join(filter(None, [*features, join_first(others, MAX_LISTED)]))
 
 
 def describe(reason: Reason) -> str:
@@ -138,7 +138,7 @@ def _repeated_step(reason: Reason) -> list[str]:
 def root_causes(reasons: Sequence[Reason]) -> list[str]:
     """Return one line for each of the first few causes, without the work that merely follows from it."""
     groups = _group_causes(reasons)
-    phrases = [f"{format_first_few([reason.name for reason in group.reasons])}: {group.text}" for group in groups]
+    phrases = [f"{join_first([reason.name for reason in group.reasons], MAX_LISTED)}: {group.text}" for group in groups]
     lines = [printable(phrase) for phrase in phrases[:MAX_ROOT_CAUSES]]
     if len(phrases) > MAX_ROOT_CAUSES:
         lines.append("`features plan` shows the other reasons")
@@ -237,7 +237,7 @@ def advice(forecast: Forecast, steps: StepsEstimate, brief: bool = False) -> lis
 
 
 def _untimed(steps: StepsEstimate) -> str:
-    return f" plus the time of {format_first_few(steps.untimed)}" if steps.untimed else ""
+    return f" plus the time of {join_first(steps.untimed, MAX_LISTED)}" if steps.untimed else ""
 
 
 def run_warnings(run: Run, weights: bool = True) -> list[str]:

@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from features.config.expansion.grid import GRID, large_grid_notices, looks_like_grid
-from features.datasets.annotations.folder_annotations import format_first_few
 from features.extract.user_code import UserCodeRecipe
 from features.models.user_model.fit_files import OUTPUTS
 from features.models.user_model.recipe import UserClassRecipe
@@ -17,6 +16,7 @@ from features.pipeline.notices.checkpoints import checkpoint_notices
 from features.pipeline.state.backend_names import own_backends
 from features.pipeline.state.run import Run
 from features.recipe import Recipe
+from features.utils.text.layout import MAX_LISTED, join_first
 
 
 def code_notices(run: Run) -> list[str]:
@@ -34,7 +34,7 @@ def untrained_model_notices(run: Run) -> list[str]:
         if isinstance(recipe, UserClassRecipe) and not recipe.has_fit:
             by_class[recipe.backend].append(label)
     reason = "not trained, because the class has no method fit"
-    return [f"{format_first_few(labels)}: {reason}" for labels in by_class.values()]
+    return [f"{join_first(labels, MAX_LISTED)}: {reason}" for labels in by_class.values()]
 
 
 def _grid_notices(run: Run) -> list[str]:
@@ -62,10 +62,10 @@ def own_model_notes(run: Run) -> Iterator[str]:
                     remarks[remark].append(stage.label)
                 for output in facts.get(OUTPUTS, {}).items():
                     readers[output][run.model_key(stage)] = stage.label
-    yield from (f"{format_first_few(labels)}: {remark}" for remark, labels in remarks.items())
+    yield from (f"{join_first(labels, MAX_LISTED)}: {remark}" for remark, labels in remarks.items())
     for (file, _), models in readers.items():
         if len(models) > 1:
             yield (
-                f"{format_first_few([*models.values()])} scored with the same {Path(file).name}, which each fit wrote; "
-                "if it should differ between them, return its content from fit instead"
+                f"{join_first([*models.values()], MAX_LISTED)} scored with the same {Path(file).name}, "
+                "which each fit wrote; if it should differ between them, return its content from fit instead"
             )

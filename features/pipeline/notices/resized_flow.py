@@ -3,10 +3,10 @@
 from collections import Counter
 from collections.abc import Iterator
 
-from features.datasets.annotations.folder_annotations import format_first_few
 from features.extract.flow.imported import RESIZED_FROM, ImportedFlowRecipe
 from features.pipeline.state.run import Run
 from features.utils.text.formatting import format_count
+from features.utils.text.layout import MAX_LISTED, join_first
 
 
 def resized_flow_notes(run: Run) -> Iterator[str]:
@@ -21,5 +21,5 @@ def resized_flow_notes(run: Run) -> Iterator[str]:
         if sizes:
             yield (
                 f"Resized {name}: the images of {format_count(sizes.total(), 'video')} are "
-                f"{format_first_few(list(sizes))} pixels; fields and vectors were scaled to the frames."
+                f"{join_first(list(sizes), MAX_LISTED)} pixels; fields and vectors were scaled to the frames."
             )

@@ -2,10 +2,10 @@
 
 import re
 
-from features.datasets.annotations.folder_annotations import format_first_few
 from features.models.unusual.measurements.time_of_day import MIN_HOURS, MIN_SECONDS_PER_HOUR
 from features.pipeline.state.run import Run
 from features.utils.text.formatting import format_count
+from features.utils.text.layout import MAX_LISTED, join_first
 from features.video.rate import DEFAULT_FPS
 
 _DATE = re.compile(r"(?<!\d)20\d\d\D?[01]\d\D?[0-3]\d|\d\d?[-_.]\d\d?[-_.]20\d\d")
@@ -25,7 +25,7 @@ def start_time_notes(run: Run) -> list[str]:
         return []
     return [
         f"no start time for {len(undated):,} of {format_count(len(run.videos), 'video')} "
-        f"({format_first_few(undated)}), so {models[0].label} "
+        f"({join_first(undated, MAX_LISTED)}), so {models[0].label} "
         "ignores the time of day in them; put the date and time in their names, as in 20261224_085300.mp4"
     ]
 

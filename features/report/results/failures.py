@@ -3,9 +3,9 @@
 import re
 from collections.abc import Mapping, Sequence
 
-from features.datasets.annotations.folder_annotations import format_first_few
 from features.report.data import VideoFailure
 from features.utils.text.formatting import format_count, printable
+from features.utils.text.layout import MAX_LISTED, join_first
 from features.video.image_folders.image_rate import RATE_FILE
 
 
@@ -26,5 +26,7 @@ def failure_lines(failures: Sequence[VideoFailure]) -> list[str]:
     for each in failures:  # an error in the user's code or rate file is one fault, however many videos it fails
         shared = re.search(r"\.py, line \d+\)$|\(log: .*\)$", each.reason) or RATE_FILE in each.reason
         groups.setdefault((each.feature, each.reason, "" if shared else each.video), []).append(each.video)
-    lines = (f"  {feature}  {format_first_few(videos)}: {reason}" for (feature, reason, _), videos in groups.items())
+    lines = (
+        f"  {feature}  {join_first(videos, MAX_LISTED)}: {reason}" for (feature, reason, _), videos in groups.items()
+    )
     return [f"{head}:", *map(printable, lines)]

@@ -4,6 +4,7 @@ from collections.abc import Container, Iterable, Sequence, Sized
 
 from features.utils.text.formatting import printable
 
+MAX_LISTED = 5  # videos, files or models that a note names
 MAX_CHOICES = 8
 
 

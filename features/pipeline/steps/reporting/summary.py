@@ -6,7 +6,6 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from features.config.stages import ModelStage
-from features.datasets.annotations.folder_annotations import format_first_few
 from features.datasets.discovery.videos import skipped_image_notes
 from features.datasets.holdout import scored_split
 from features.errors import StoreError
@@ -52,6 +51,7 @@ from features.store.artifact import Artifact
 from features.store.runs.names import shown_config, with_limit
 from features.utils.files.atomic import write_text
 from features.utils.text.formatting import format_count, format_timestamp, printable
+from features.utils.text.layout import MAX_LISTED, join_first
 from features.video.index import VideoIndex, describe_gaps
 
 ONLY_ON_PAGE = "For events and alarms, set 'report: page'."
@@ -242,10 +242,10 @@ def _player_notes(indexes: Mapping[str, VideoIndex]) -> list[str]:
     shifted = [f"{format_timestamp(start.offset)} for {video}" for video, start in starts.items() if start.offset]
     notes = []
     if late:
-        notes.append(f"the first frame is late, and times count as in a player: {format_first_few(late)}")
+        notes.append(f"the first frame is late, and times count as in a player: {join_first(late, MAX_LISTED)}")
     if shifted:
         notes.append(
-            f"some players start their clock at {format_first_few(shifted)}; "
+            f"some players start their clock at {join_first(shifted, MAX_LISTED)}; "
             "times in labels and results count from 0:00, so subtract that from such a player's times"
         )
     return notes
