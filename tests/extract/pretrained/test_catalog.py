@@ -60,4 +60,6 @@ def test_manual_lists_only_catalog_files_and_all_measured_ones(project: Path) ->
     own = {"yolox_x.pth", "mine.pth", "my_i3d.pt", "best.pt", "model.onnx", "yolo11n-pose.onnx", "yolo11n-pose.pt"}
     assert named - load_catalog().keys() == own | {"best.onnx"}
     measured = {name for name, entry in (HUB_MODELS | dict(load_catalog())).items() if "measured" in entry.source}
-    assert set(re.findall(r"`([\w/-]+\.\w+|[\w-]+/[\w-]+)`", texts[0].partition("| state |")[2])) == measured
+    limitations = (project / "docs/reference/limitations.md").read_text(encoding="utf-8")
+    table = limitations.partition("| state |")[2].partition("\n\n")[0]
+    assert set(re.findall(r"`([\w/-]+\.\w+|[\w-]+/[\w-]+)`", table)) == measured
