@@ -75,6 +75,12 @@ def test_reading_gives_the_same_flow_after_a_trial_of_the_flow(tmp_path, monkeyp
         exec(READING.replace(', config="config.yaml"', ""), {})
 
 
+def test_the_rows_of_the_demo_are_those_of_the_guide():
+    (table,) = (text for text in BLOCKS if "Micro AUC" in text)
+    guide = (PROJECT / "docs/guides/getting-started.md").read_text(encoding="utf-8")
+    assert [row for row in table.splitlines() if f"\n{row.removesuffix('...')}" not in guide] == []
+
+
 def test_the_chain_is_the_shipped_config_and_not_a_copy():
     assert not any(re.search(r"^features:", text, re.MULTILINE) for text in BLOCKS)
     shipped = re.search(r"snakemake .*", (PROJECT / "config/chain.yaml").read_text(encoding="utf-8"))[0]
