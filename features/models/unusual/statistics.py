@@ -59,26 +59,40 @@ def scores_statistics(
     detector: Detector, timelines: Sequence[Timeline], facts: Mapping[str, Mapping[str, Any]]
 ) -> dict[str, Any]:
     """Return the statistics of a `scores` artifact. `facts` holds the facts of each video, by its SHA-256."""
-    unrecognised = [source for source, each in facts.items() if each.get("unrecognised")]
     cameras = {source: each["camera"] for source, each in facts.items() if each["camera"] is not None}
+    statistics = {
+        **_video_statistics(facts, _untrained_outages(detector, timelines, cameras)),
+        "timelines": [[video.source for video in each.videos] for each in timelines if len(each.videos) > 1],
+        **_camera_statistics(detector, cameras),
+    }
+
+    hours = {source: each["cues"].get("hours") for source, each in facts.items()}
+    if days := daily_activity(detector.cameras, cameras, hours):
+        statistics["days"] = days
+    return statistics
+
+
+def _video_statistics(facts: Mapping[str, Mapping[str, Any]], untrained: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the videos with remarks, with an unrecognised camera, and with outages, such as those in `untrained`."""
     remarks = {source: _remarks(each) for source, each in facts.items()}
-    days = daily_activity(
-        detector.cameras, cameras, {source: each["cues"].get("hours") for source, each in facts.items()}
-    )
-    waiting = {name for camera in set(cameras.values()) for name in _waiting_cues(detector.cameras[camera])}
+    outages = {source: each["outages"] for source, each in facts.items() if each["outages"]}
     return {
         "of_videos": {source: each for source, each in remarks.items() if each},
-        "strangers": unrecognised,
-        "outages": {source: each["outages"] for source, each in facts.items() if each["outages"]}
-        | _untrained_outages(detector, timelines, cameras),
-        "timelines": [[video.source for video in each.videos] for each in timelines if len(each.videos) > 1],
+        "strangers": [source for source, each in facts.items() if each.get("unrecognised")],
+        "outages": {**outages, **untrained},
+    }
+
+
+def _camera_statistics(detector: Detector, cameras: Mapping[str, int]) -> dict[str, Any]:
+    """Return what the cameras can detect. `cameras` has the camera of each video."""
+    waiting = {name for camera in set(cameras.values()) for name in _waiting_cues(detector.cameras[camera])}
+    return {
         "cameras": cameras,
         "normal_seconds": {source: detector.cameras[camera].seconds for source, camera in cameras.items()},
         "sensitivity": describe_sensitivity(detector),
         "uncalibrated": [cue_class(name).reasons[0] for name in sorted(waiting)],
         "capped": [_capped_reasons(camera) for camera in detector.cameras],
         "phrases": reason_phrases(detector),
-        **({"days": days} if days else {}),
     }
 
 
