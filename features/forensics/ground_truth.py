@@ -15,23 +15,24 @@ from features.datasets.annotations.folder_labels import (
     map_255_to_1,
     require_one_abnormal_value,
 )
-from features.datasets.annotations.frame_ranges import AmbiguousNumbering
 from features.datasets.annotations.frame_tables import ByVideo
 from features.datasets.annotations.interval_entries import read_entries
+from features.datasets.annotations.interval_tables import ListedAnomalies
+from features.datasets.annotations.range_table import RangeTable, open_range_table
 from features.datasets.annotations.video_lists import ListedVideo
 from features.datasets.base import Dataset
 from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry
-from features.datasets.folder.range_table import open_range_table
 from features.errors import ConfigError, DatasetError
 from features.forensics.audit import PUBLISHED_RESULTS, PublishedResult
 from features.forensics.audit_files import read_values
 from features.forensics.score_layout import split_row
-from features.forensics.video_names import match_video_names, with_known_names
+from features.forensics.video_names import match_video_names, name_matcher, with_known_names
 from features.utils.readers.tables import (
     LABEL,
     TABLE_SUFFIXES,
     WORKBOOK_SUFFIXES,
 )
+from features.utils.text.layout import join_first
 
 LOGGER = logging.getLogger("features")
 
@@ -135,8 +136,6 @@ def ground_truth_from_file(path: Path, scores: np.ndarray | ByVideo, listed: Seq
     """
     try:
         labels = _labels_in_file(path, scores, listed)
-    except AmbiguousNumbering:
-        raise
     except DatasetError as error:
         if not (file := next(filter(_needs_videos, sorted(path.iterdir()) if path.is_dir() else [path]), None)):
             raise
@@ -154,12 +153,13 @@ def ground_truth_from_file(path: Path, scores: np.ndarray | ByVideo, listed: Seq
 
 
 def _needs_videos(path: Path) -> bool:
-    """Return whether a file has ranges in the form that a run converts with each video's timestamps or length."""
+    """Return whether a file has valid ranges, which a run converts with each video's timestamps or length."""
     with suppress(DatasetError):  # the first error stands
         if path.name.lower() == INTERVALS_FILE:
             return any(entry.needs_video for entry in read_entries(path).values())
         if path.suffix.lower() in (*TABLE_SUFFIXES, *WORKBOOK_SUFFIXES):
-            return open_range_table(path) is not None
+            sheet = open_range_table(path)
+            return bool(sheet and RangeTable(sheet).rows())
     return False
 
 
@@ -168,11 +168,25 @@ def _labels_in_file(path: Path, scores: np.ndarray | ByVideo, listed: Sequence[L
     values = read_values(path, LABEL)
     scored = list(scores) if isinstance(scores, dict) else []
     only = (scored[0] or path.stem) if len(scored) == 1 else None
+    if isinstance(values, ListedAnomalies) and "" not in values:
+        _warn_of_unlisted_videos(path, values, scored)
     if isinstance(values, dict):
         return {video or only or path.stem: row for video, row in values.items()}
     if only is not None and not listed:
         return {only: values}
     return split_row(values, _frames_in_row(path, len(values), scores, listed))
+
+
+def _warn_of_unlisted_videos(path: Path, labels: ByVideo, scored: Sequence[str]) -> None:
+    """Warn of the videos that a list of anomalies leaves out. Scores may be per clip, so they give no frame count."""
+    match = name_matcher(scored, list(labels))
+    if unlisted := [video for video in scored if video and match(video) not in labels]:
+        LOGGER.warning(
+            "%s has no row for %s; a run counts such a video as normal, but to evaluate it here, add a row with only "
+            "its name and its number of frames",
+            path,
+            join_first(unlisted),
+        )
 
 
 def _frames_in_row(

@@ -52,14 +52,16 @@ def test_labels_of_one_video(tmp_path: Path, text: str) -> None:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("start,end,label | 20,39,1", "no interval from 'start' to 'end' covers frame 0"),
+        ("start,end,label | 20,39,1", "the ranges may not cover all frames"),
+        ("start,end,label | 0,19,1", "the ranges may not cover all frames"),
+        ("start,end,label,frames | 0,1,0,100 | 2,3,1,100", "the ranges may not cover all frames"),
+        ("start,end,frames | 2,3,100 | ,,100", "row 3 has no start and end frame"),
         ("start,end,label | 1,2,0 | 3,5,1", "line 2: the rows start at frame 1.*subtract 1"),
-        ("start,end,label | 0,9,0 | 5,19,1", "line 3: the interval from 'start' to 'end' overlaps"),
         ("start,end,label | 0,9,0 | 10,3,1", "line 3: the interval is empty"),
         ("start,end,label | 0,1.5,0 | 1.5,9,1", "not as frame numbers"),
         ("start_s,end_s,label | 0,2,0 | 2,9,1", "not as frame numbers"),
         ("start,end,label | 0:00,0:02,0 | 0:02,1:09,1", "not as frame numbers"),
-        ("start,end,label | 0,9,0 | 10,,1", "line 3: the interval has no start or no end"),
+        ("start,end,label | 0,9,0 | 10,,1", "row 3: the range has no start or no end"),
         ("start,end,label | 0,9,0 | 10,99999999999,1", "give frames, not times"),
         ("start,end,label,frames | 2,9,1,6", "ends after the video's 6 frames"),
     ],
@@ -67,6 +69,20 @@ def test_labels_of_one_video(tmp_path: Path, text: str) -> None:
 def test_ambiguous_intervals_are_rejected(tmp_path: Path, text: str, message: str) -> None:
     with pytest.raises(DatasetError, match=message):
         LabelFile(table(tmp_path, text)).read()
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("start,end,score | 0,9,0.1 | 5,19,0.7", "line 3: the interval overlaps another"),
+        ("start,last,score | 0,9,0.1 | 9,19,0.7", "line 3: the interval overlaps another"),
+        ("start,end,score | 0,9,0.1 | 10,,0.7", "line 3: the interval has no start or no end"),
+        ("start,end,start2,end2,score | 0,9,20,29,0.1", "several starts and ends for one score"),
+    ],
+)
+def test_ambiguous_scored_intervals_are_rejected(tmp_path: Path, text: str, message: str) -> None:
+    with pytest.raises(DatasetError, match=message):
+        read_values(table(tmp_path, text))
 
 
 def test_frames_between_scored_intervals_have_no_score(tmp_path: Path) -> None:

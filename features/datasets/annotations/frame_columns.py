@@ -175,13 +175,13 @@ def split_image_paths(sheet: Sheet) -> Sheet:
     errors = {(line, index - (index > column)): error for (line, index), error in sheet.errors.items()}
     rest = replace(sheet, head=head, rows=rows, errors=errors)
     if all(FRAMES.fits(head[index]) for index in rest.columns(FRAME)):
-        rest = _append_column(rest, FRAME.name, numbers)
+        rest = append_column(rest, FRAME.name, numbers)
     if video_column(rest) is None and all(videos):
-        rest = _append_column(rest, VIDEO.name, videos)
+        rest = append_column(rest, VIDEO.name, videos)
     return rest
 
 
-def _append_column(sheet: Sheet, name: str, cells: Sequence[str]) -> Sheet:
+def append_column(sheet: Sheet, name: str, cells: Sequence[str]) -> Sheet:
     """Return the table with a column appended."""
     rows = [[*row, cell] for row, cell in zip(sheet.rows, cells, strict=True)]
     return replace(sheet, head=[*sheet.head, name], rows=rows)

@@ -17,10 +17,6 @@ _NAME_THE_END = "name its column 'Last frame' if the end is part of a range, or 
 _COUNT_FROM_ZERO = "subtract 1 from all starts and ends"
 
 
-class AmbiguousNumbering(DatasetError):
-    """A table may count its frames in two ways, with or without its videos."""
-
-
 @dataclass(frozen=True)
 class Intervals:
     """A table with one interval in each row. `videos` maps each name to its rows, sorted by start."""
@@ -92,7 +88,7 @@ def includes_end(intervals: Intervals, pair: Pair, labels: np.ndarray | None, le
         lengths: The frame counts that the table gives its videos.
 
     Raises:
-        AmbiguousNumbering: The table may count its frames in two ways.
+        DatasetError: The table may count its frames in two ways.
     """
     if labels is not None:
         _reject_counting_from_one(intervals, labels)
@@ -130,29 +126,29 @@ def _adjacent_spacings(intervals: Intervals, labels: np.ndarray | None) -> set[f
 
 
 def _reject_counting_from_one(intervals: Intervals, labels: np.ndarray) -> None:
-    """Raise AmbiguousNumbering if no row starts at frame 0, and each video with a normal row starts at frame 1."""
+    """Raise DatasetError if no row starts at frame 0, and each video with a normal row starts at frame 1."""
     first_rows = [rows[0] for rows in intervals.videos.values() if (labels[rows] == 0).any()]
     if first_rows and (intervals.starts[first_rows] == 1).all() and 0 not in intervals.starts:
-        raise AmbiguousNumbering(
+        raise DatasetError(
             f"{intervals.sheet.where(first_rows[0])}: the rows start at frame 1, but frames count from 0; "
             f"{_COUNT_FROM_ZERO}, or add the rows of frame 0"
         )
 
 
 def _reject_touching_anomalies(intervals: Intervals, labels: np.ndarray) -> None:
-    """Raise AmbiguousNumbering if an anomaly starts at the end of another, the only sign that ends may be excluded."""
+    """Raise DatasetError if an anomaly starts at the end of another, the only sign that ends may be excluded."""
     earlier, later = intervals.neighbours()
     has_length = intervals.starts[earlier] < intervals.ends[earlier]
     touching = later[(intervals.spacings() == 0) & has_length & (labels[earlier] > 0) & (labels[later] > 0)]
     if touching.size:
-        raise AmbiguousNumbering(
+        raise DatasetError(
             f"{intervals.sheet.where(touching[0])}: frame {intervals.starts[touching[0]]:.0f} is both a start and an "
             f"end; {_NAME_THE_END}"
         )
 
 
 def _ends_after_last_frame(intervals: Intervals, frames: np.ndarray, is_assumed: bool) -> bool:
-    """Return whether each end is the length of its video. Raises AmbiguousNumbering if only some are."""
+    """Return whether each end is the length of its video. Raises DatasetError if only some are."""
     at_length = np.flatnonzero(intervals.ends == frames)
     if not at_length.size:
         return False
@@ -161,7 +157,7 @@ def _ends_after_last_frame(intervals: Intervals, frames: np.ndarray, is_assumed:
 
     length = int(frames[at_length[0]])
     others = ", name the column of ends 'Stop frame' if no end is part of its range," if is_assumed else ","
-    raise AmbiguousNumbering(
+    raise DatasetError(
         f"{intervals.sheet.where(at_length[0])}: the range ends at frame {length}, but the video's frames are 0 to "
         f"{length - 1}; write {length - 1}{others} or {_COUNT_FROM_ZERO} if they count from 1"
     )

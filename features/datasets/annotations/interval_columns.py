@@ -1,7 +1,7 @@
 """The columns that bound intervals. A row may have several pairs, as in UCF-Crime: `start,end,start2,end2`."""
 
 import re
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from itertools import pairwise, product
 
@@ -9,7 +9,7 @@ import numpy as np
 
 from features.errors import DatasetError
 from features.utils.readers.label_words import MISSING_CELLS
-from features.utils.readers.tables import LABEL, SCORE, ColumnKind, Sheet
+from features.utils.readers.tables import LABEL, ColumnKind, Sheet
 
 _SUBJECT = "(?:event|anomaly|abnormal|segment|seg|clip|interval|window|range)?"
 _FRAME_UNIT = "(?:frames?|frm|f|images?|img)?(?:idx|index|id|no|nr|num|number)?"
@@ -86,44 +86,19 @@ def reject_unread_interval(sheet: Sheet, row: int, pair: Pair) -> None:
             )
 
 
-def _reject_values_per_interval(sheet: Sheet, pairs: Sequence[Pair]) -> None:
-    """Raise DatasetError for a numbered column of labels or scores, such as `label2`."""
+def reject_ambiguous_repeats(sheet: Sheet, pairs: Sequence[Pair]) -> None:
+    """Raise DatasetError if a row's further intervals may have labels of their own, or may be placeholders."""
     for name in sheet.head:
-        if not (LABEL | SCORE).fits(name) and (LABEL | SCORE).fits(without_ordinal(name)) and name[0] not in "yY":
+        if not LABEL.fits(name) and LABEL.fits(without_ordinal(name)) and name[0] not in "yY":
             bounds = ", ".join(sheet.head[column] for pair in pairs for column in pair)
             raise DatasetError(f"{sheet.path}: {name!r} belongs to only some of {bounds}; {ONE_ROW_EACH}")
 
-
-def stack_pairs(
-    sheet: Sheet, videos: Mapping[str, np.ndarray], pairs: Sequence[Pair]
-) -> tuple[Sheet, dict[str, np.ndarray]]:
-    """Return a table with a row for each interval, in the first pair of columns, and the rows of each video in it.
-
-    The columns of the other pairs lose their names. Raises DatasetError if the intervals have values of their own.
-    """
-    if len(pairs) > 1:
-        _reject_values_per_interval(sheet, pairs)
-
-    (start, end), others = pairs[0], {column for pair in pairs[1:] for column in pair}
-    rows = list[list[str]]()
-    lines = list[int]()
-    stacked = {}
-    for video, numbers in videos.items():
-        before = len(rows)
-        for number, pair in ((number, pair) for number in numbers for pair in pairs):
-            if has_interval(row := sheet.rows[number], pair):
-                if pair != pairs[0] and row[pair[0]] == row[pair[1]] == "0":
-                    raise DatasetError(
-                        f"{sheet.where(number)}: {sheet.head[pair[0]]!r} and {sheet.head[pair[1]]!r} are 0, which "
-                        "may mean frame 0 or no interval; write -1 for no interval"
-                    )
-                rows.append(["" if column in others else cell for column, cell in enumerate(row)])
-                rows[-1][start], rows[-1][end] = row[pair[0]], row[pair[1]]
-                lines.append(sheet.lines[number])
-        if len(rows) > before:
-            stacked[video] = np.arange(before, len(rows))
-    head = ["" if column in others else name for column, name in enumerate(sheet.head)]
-    return replace(sheet, head=head, rows=rows, lines=lines), stacked
+    for row, (start, end) in product(range(len(sheet.rows)), pairs[1:]):
+        if sheet.rows[row][start] == sheet.rows[row][end] == "0":
+            raise DatasetError(
+                f"{sheet.where(row)}: {sheet.head[start]!r} and {sheet.head[end]!r} are 0, which may mean frame 0 or "
+                "no interval; write -1 for no interval"
+            )
 
 
 def reject_other_units(sheet: Sheet) -> None:

@@ -33,6 +33,7 @@ from features.datasets.annotations.folder_annotations import (
 )
 from features.datasets.annotations.folder_labels import INTERVALS_FILE
 from features.datasets.annotations.labels import FrameLabels, IntervalLabels
+from features.datasets.annotations.range_table import COLUMNS
 from features.datasets.annotations.video_labels import VideoLabel
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Dataset, Video
 from features.datasets.config_facts import ConfigFacts
@@ -43,7 +44,6 @@ from features.datasets.folder.files import FolderFiles
 from features.datasets.folder.frame_labels import FolderFrameLabels
 from features.datasets.folder.notes import frame_label_notes, layout_notes, video_label_notes
 from features.datasets.folder.options import FolderOptions
-from features.datasets.folder.range_table import COLUMNS
 from features.datasets.folder.split import NO_SPLIT, FolderSplit
 from features.datasets.timeline import Timelines
 from features.errors import DatasetError

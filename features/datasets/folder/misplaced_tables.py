@@ -5,9 +5,9 @@ from collections.abc import Collection
 from contextlib import suppress
 from pathlib import Path
 
+from features.datasets.annotations.range_table import RangeTable, open_range_table
 from features.datasets.discovery.videos import LABELS_FOLDER
 from features.datasets.folder.files import FolderFiles, list_tables
-from features.datasets.folder.range_table import RangeTable, open_range_table
 from features.datasets.folder.split import FolderSplit
 from features.datasets.folder.split_tables import read_rows, split_in_path
 from features.errors import DatasetError

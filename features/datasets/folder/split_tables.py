@@ -6,7 +6,7 @@ from dataclasses import replace
 from pathlib import PurePosixPath
 
 from features.datasets.annotations.folder_annotations import format_first_few
-from features.datasets.folder.range_table import RangeTable, Row
+from features.datasets.annotations.range_table import RangeTable, Row
 from features.datasets.folder.video_names import VideoNames
 from features.datasets.splits import PARTS
 from features.errors import DatasetError

@@ -56,14 +56,13 @@ def test_frame_numbers(tmp_path, text, abnormal):
     ("start,end,label,frames,unit | 1,3,1,100,seconds", "the unit is 'seconds'"),
     ("start,end,start2,end2,label,frames | 1,3,4.5,6,1,100", "'start2' and 'end2' give intervals, but not as frame"),
     ("start,end,start2,label,frames | 1,3,9,1,100", "start, end, start2 are not pairs"),
-    ("start,end,start2,end2,label,frames | 1,3,9,,1,100", "line 2: the interval has no start or no end"),
+    ("start,end,start2,end2,label,frames | 1,3,9,,1,100", "row 2: the range has no start or no end"),
     ("start,end,start2,end2,label,frames | 5,9,0,0,1,100", "may mean frame 0 or no interval"),
     ("start,end,label,start2,end2,label2,frames | 1,3,1,5,9,0,100", "'label2' belongs to only some"),
     ("start,end,s2,e2,label,frames | 1,3,10,20,1,100", "'s2' and 'e2' may be a second interval"),
     ("label,frames,start,end,, | 1,100,1,3,10,20", "column 5 and column 6 may be a second interval"),
-    ("start,end,label,frames | -1,-1,1,100", "line 2: the interval has no start or no end"),
-    ("start,end,label | 0,3,normal | 4,9,#REF!", "line 3: the interval has no label"),
-    ("start,end,label | 0,3,anomaly | 4,9,calm", "line 3: 'label' is 'calm', not a number or a label; write 0 or"),
+    ("start,end,label,frames | -1,-1,1,100", "row 2: a.csv is abnormal, .* but has no start and end"),
+    ("start,end,label | 0,3,normal | 4,9,#REF!", "row 3: 'label' is '#REF!'"),
     ("frame,label | 0,1 | 1,None | 2,0", "the label of frame 1 is missing"),
 ])  # fmt: skip
 def test_ambiguous_tables_are_rejected(tmp_path, text, message):
@@ -72,6 +71,18 @@ def test_ambiguous_tables_are_rejected(tmp_path, text, message):
     if "missing" not in message:
         with pytest.raises(DatasetError, match=message):
             read_values(tmp_path / "a.csv", LABEL)
+
+
+@pytest.mark.parametrize("text, message, note", [
+    ("start,end,label | 0,3,normal | 4,9,calm", "row 3: 'label' is 'calm', which is no", "under 'label': calm"),
+    ("start,end,label | 0,3,normal | 4,9,", "row 3: 'label' is '', which is no", "under 'label': (empty)"),
+    ("start,end,flag,frames | 4,9,0,10", "has no column 'Label', and 'flag' is not read", "every range is abnormal"),
+])  # fmt: skip
+def test_a_range_without_a_label_word_is_rejected_or_reported(tmp_path, caplog, text, message, note):
+    with pytest.raises(DatasetError, match=message):
+        LabelFile(table(tmp_path, text)).read()
+    assert read_values(tmp_path / "a.csv", LABEL)[""].tolist() == [0] * 4 + [1] * 6
+    assert note in caplog.text
 
 
 def test_seconds_are_suspected_if_there_are_far_too_few_labels(tmp_path):

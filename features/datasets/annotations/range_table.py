@@ -1,4 +1,7 @@
-"""A table with one range of one video per row, such as `Video,Start,End` and `a.mp4,0:08,0:09`."""
+"""The reader of every table that labels ranges of videos, such as `Video,Start,End` and `a.mp4,0:08,0:09`.
+
+It needs no videos. `folder.range_labels` applies its rows to those, and `interval_tables` to the table's own lengths.
+"""
 
 import math
 import re
@@ -13,25 +16,29 @@ from pathlib import Path
 
 import numpy as np
 
-from features.datasets.annotations.frame_ranges import Intervals, includes_end, sort_intervals
+from features.datasets.annotations.frame_ranges import Intervals, includes_end, length_columns, sort_intervals
 from features.datasets.annotations.interval_columns import (
     NO_BOUND,
+    ORDINAL,
     Pair,
     find_pairs,
     has_interval,
     has_nonzero_interval,
+    reject_ambiguous_repeats,
+    reject_other_units,
+    reject_unnamed_pairs,
     reject_unread_interval,
     without_ordinal,
 )
-from features.datasets.annotations.label_cells import unused_columns
-from features.datasets.folder.range_label_column import LabelColumn
+from features.datasets.annotations.range_label_column import LabelColumn
 from features.errors import DatasetError
 from features.utils.readers.clock_times import TimeCell, parse_clock_time
 from features.utils.readers.label_words import SPREADSHEET_ERROR, is_error_text
-from features.utils.readers.tables import NUMERIC_CELL, VIDEO, ColumnKind, Sheet, read_sheet
+from features.utils.readers.tables import NUMERIC_CELL, VIDEO, ColumnKind, Sheet, normalize_spaces, read_sheet
 
 COLUMNS = "the columns Video, Start and End"
 HOURS_ADVICE = "a spreadsheet stores a typed 0:08 as 8 minutes, so type 0:00:08 for seconds, or '8:00 for minutes"
+LABEL_PRIORITY = (0, -1, 1)  # where ranges overlap, the later of these labels wins
 _SHEETS_ADVICE = (
     "replace the workbook with one CSV file for each sheet that lists anomalies, such as labels/train.csv and "
     "labels/test.csv"
@@ -41,6 +48,7 @@ _ANY_START = ColumnKind("start", r"\w*(start|begin|from|first|onset)\w*")
 _ANY_END = ColumnKind("end", r"\w*(end|stop|last|until|finish|offset)\w*|(time|frame)?to\w*")
 _FPS = ColumnKind("fps", "framerate|framespersecond")
 _CLOCK_FORMAT = re.compile(r"(h+:)?(m+|min):(sec|s+)([.,]\w+)?|(?<![a-z])(in|at)(?![a-z])", re.IGNORECASE)
+_TOTAL = ColumnKind("total", "(grand|sub)?totals?|sum|summe|gesamt")
 _IN_FRAMES = ColumnKind("frames", r"\w*(frame|frm|image|img)\w*")
 _IN_SECONDS = ColumnKind("seconds", r"\w*sec\w*|\w*(start|begin|from|onset|end|stop|to|until|finish|time|stamp)s")
 _IN_MILLISECONDS = ColumnKind("milliseconds", r"\w*(?<!fro)ms")
@@ -119,20 +127,22 @@ def open_range_table(path: Path) -> Sheet | None:
 
 
 class RangeTable:
-    """The meaning of a table's columns and cells. Raises DatasetError, with the row, for whatever is ambiguous."""
+    """The meaning of a table's columns and cells. Raises DatasetError, with the row, for whatever is ambiguous.
 
-    def __init__(self, sheet: Sheet) -> None:
+    With `in_frames`, the starts and ends are frame numbers even if their columns name no unit.
+    """
+
+    def __init__(self, sheet: Sheet, in_frames: bool = False) -> None:
         self.sheet = sheet
-        plain = replace(sheet, head=[_CLOCK_FORMAT.sub("", name) for name in sheet.head])
-        self._names = [without_ordinal(name) for name in plain.head]
-        self._pairs, self._time_pairs = _find_bounds(plain)
-        if not self._pairs:
+        self._names = [without_ordinal(_CLOCK_FORMAT.sub("", name)) for name in sheet.head]
+        self.pairs, self._time_pairs = find_bounds(sheet)
+        if not self.pairs:
             raise DatasetError(
                 f"{sheet.path}: no start and end among the columns {', '.join(filter(None, sheet.head))}; "
                 "name them 'Start' and 'End', 'Start (s)' and 'End (s)', or 'Start frame' and 'End frame'"
             )
-        self._bounds = [column for pair in self._pairs for column in pair]
-        units = {_IN_FRAMES.fits(self._names[column]) for column in self._bounds}
+        self._bounds = [column for pair in self.pairs for column in pair]
+        units = {in_frames or _IN_FRAMES.fits(self._names[column]) for column in self._bounds}
         if len(units) > 1:
             raise DatasetError(f"{sheet.path}: only some columns of starts and ends name frames; give all one unit")
         self.in_frames = units.pop()
@@ -140,11 +150,23 @@ class RangeTable:
         self._time_bounds = [column for pair in self._time_pairs for column in pair]
         keys = [self._video, *self._bounds, *self._time_bounds]
         self._rows = [row for row in range(len(sheet.rows)) if not self._is_remark(row)]
+        self._reject_totals()
         data = sheet.without_stray_errors(self._rows, keys)
         data.reject_errors(keys)
         self.label_column = LabelColumn(data, keys, self._rows, [row for row in self._rows if self._filled_pairs(row)])
         self._reject_lost_rows(keys)
         self.skipped_errors = sorted({line for line, column in sheet.errors if column in keys})
+
+    def _reject_totals(self) -> None:
+        """Reject a row of sums. It would be a video, or without a name a range of the video above it."""
+        for row in self._rows:
+            cells = self.sheet.rows[row]
+            name = cells[self._video] or cells[0]
+            if _TOTAL.fits(name):
+                raise DatasetError(
+                    f"{self._where(row)}: {name!r} seems to be a row of sums; remove it, or name the video by its "
+                    "file name or path"
+                )
 
     def _reject_lost_rows(self, keys: Sequence[int]) -> None:
         """Reject a row that only its errors make a remark: it shows two of a video, a whole range and a label."""
@@ -153,7 +175,7 @@ class RangeTable:
         labelled |= {line for line, column in sheet.merged if column in self.label_column.used}
 
         def is_lost(line: int) -> bool:
-            has_range = any(all((line, each) in errors for each in pair) for pair in (*self._pairs, *self._time_pairs))
+            has_range = any(all((line, each) in errors for each in pair) for pair in (*self.pairs, *self._time_pairs))
             return ((line, self._video) in errors) + has_range + (line in labelled) > 1
 
         replace(sheet, errors={cell: error for cell, error in errors.items() if is_lost(cell[0])}).reject_errors(keys)
@@ -164,29 +186,59 @@ class RangeTable:
         return bool(self._time_pairs)
 
     @property
-    def unused(self) -> list[str]:
-        """The columns that have no effect on the labels."""
-        return unused_columns(self.sheet, [self._video, *self._bounds, *self._time_bounds, *self.label_column.used])
+    def used(self) -> list[int]:
+        """The columns that have an effect on the labels."""
+        return [self._video, *self._bounds, *self._time_bounds, *self.label_column.used]
 
     def rows(self) -> list[Row]:
         """Return the rows. The end of a range is never part of it."""
         rows = {row: _with_later_ends(each, self.includes_end) for row, each in self._written_rows.items()}
         self.label_column.reject_unread_normal(_segments(rows))
+        self._reject_misread_columns()
         return [*rows.values()]
+
+    def _reject_misread_columns(self) -> None:
+        """Raise DatasetError if another column may hold a further range, its label, or another unit."""
+        if len(self.pairs) > 1:
+            reject_ambiguous_repeats(self.sheet, self.pairs)
+        if self._numbered:
+            intervals = self.intervals
+            reject_other_units(intervals.sheet)
+            used = [*self.used, *length_columns(self.sheet)]
+            reject_unnamed_pairs(intervals.sheet, used, intervals.ends, intervals.by_row(self._valid_lengths))
 
     @cached_property
     def includes_end(self) -> bool:
         """Whether the frame in the column of ends is part of its range."""
-        rows = self._written_rows
-        spans = [(row, span) for row, each in rows.items() for span in each.ranges if span.in_frames]
-        if not spans:
-            return False
+        return bool(self._numbered) and includes_end(self.intervals, self.pairs[0], self.labels, self._valid_lengths)
 
-        intervals = self._intervals(spans)
-        lengths = {}
+    @property
+    def labels(self) -> np.ndarray:
+        """The label of each of the `intervals`."""
+        return np.array([span.label for _, span in self._numbered])
+
+    @cached_property
+    def intervals(self) -> Intervals:
+        """The ranges of frame numbers, with their ends as they are written."""
+        return self._intervals(self._numbered)
+
+    def lengths(self) -> dict[str, int]:
+        """Return the frame counts that the table gives its videos. Raises DatasetError if one is invalid."""
+        nothing = Range("", math.nan, math.nan, 0)
+        others = [(row, nothing) for row, each in self._written_rows.items() if not each.ranges]
+        parts = [self._intervals(others), self.intervals]
+        return {video: length for part in parts if part.videos for video, length in part.lengths().items()}
+
+    @cached_property
+    def _valid_lengths(self) -> dict[str, int]:
         with suppress(DatasetError):  # a run needs no lengths
-            lengths = intervals.lengths()
-        return includes_end(intervals, self._pairs[0], np.array([span.label for _, span in spans]), lengths)
+            return self.intervals.lengths()
+        return {}
+
+    @cached_property
+    def _numbered(self) -> list[tuple[int, Range]]:
+        """Each range of frame numbers, after its row."""
+        return [(row, span) for row, each in self._written_rows.items() for span in each.ranges if span.in_frames]
 
     def _intervals(self, spans: Sequence[tuple[int, Range]]) -> Intervals:
         """Return the table with a row for each of these (row, range)."""
@@ -209,12 +261,14 @@ class RangeTable:
         positions = {column: self._positions(column) for column in self._bounds}
         fps = self.sheet.column(_FPS)
         video = ""
+        spellings = dict[str, str]()
         rows = {}
         for row in self._rows:
             cells = self.sheet.rows[row]
             video = cells[self._video] or video
             if not video:
                 raise DatasetError(f"{self._where(row)} names no video; add its file name")
+            video = spellings.setdefault(normalize_spaces(video), video)
             label = self._label(row, video)
             ranges = [*self._ranges(row, video, positions, label)]
             rate = math.nan if fps is None else _rate(cells[fps])
@@ -236,14 +290,14 @@ class RangeTable:
         own = [
             "" if (self.sheet.lines[row], column) in self.sheet.merged else cell for column, cell in enumerate(cells)
         ]
-        if any(has_interval(own, pair) for pair in (*self._pairs, *self._time_pairs)):
+        if any(has_interval(own, pair) for pair in (*self.pairs, *self._time_pairs)):
             return False
         return not own[self._video] or (cells[0].startswith("#") and not is_error_text(cells[0]))
 
     def _filled_pairs(self, row: int) -> list[tuple[Pair | None, Pair | None]]:
         """Return the columns of each range of a row, and those of its times if the others hold frame numbers."""
         cells = self.sheet.rows[row]
-        pairs = [pair if has_interval(cells, pair) else None for pair in self._pairs]
+        pairs = [pair if has_interval(cells, pair) else None for pair in self.pairs]
         times = [pair if _has_times(cells, pair) else None for pair in self._time_pairs]
         return [both for both in zip_longest(pairs, times) if any(both)]
 
@@ -258,7 +312,7 @@ class RangeTable:
                 "end; add them, or write normal there"
             )
         if stated is None:
-            reject_unread_interval(self.sheet, row, self._pairs[0])
+            reject_unread_interval(self.sheet, row, self.pairs[0])
         return stated or 0
 
     def _where(self, row: int) -> str:
@@ -286,7 +340,7 @@ class RangeTable:
             return math.nan
         found = f"{self._where(row)}: {self.sheet.head[column]!r} is {cell[:80]!r}"
         has_unit = bool(_SECONDS_SUFFIX.search(cell))
-        if _IN_FRAMES.fits(name):
+        if self.in_frames and column in self._bounds:
             if has_unit or not math.isfinite(number) or abs(number - round(number)) > _FRAME_ROUNDING:
                 raise DatasetError(f"{found}, not a frame number; for times, name the columns 'Start' and 'End'")
             return round(number)
@@ -313,7 +367,7 @@ class RangeTable:
         doubtful = _ambiguous_cell(first, last, start, end)
         if isinstance(doubtful, TimeCell):
             raise DatasetError(f"{where} is ambiguous; {HOURS_ADVICE}")
-        in_frames = _IN_FRAMES.fits(self._names[pair[0]])
+        in_frames = self.in_frames and pair in self.pairs
         return Range(where, start, end, label, in_frames, bool(doubtful))
 
     def _times(self, row: int, pair: Pair) -> Times:
@@ -329,13 +383,17 @@ class RangeTable:
         return Times(text, [(start * scale, end * scale) for scale in scales if start <= end])
 
 
-def _find_bounds(sheet: Sheet) -> tuple[list[Pair], list[Pair]]:
+def find_bounds(sheet: Sheet) -> tuple[list[Pair], list[Pair]]:
     """Return the (start, end) columns of a row's ranges and, if those hold frame numbers, the columns of times."""
+    sheet = replace(sheet, head=[_CLOCK_FORMAT.sub("", name) for name in sheet.head])
     frames = replace(sheet, head=[name if _IN_FRAMES.fits(name) else "" for name in sheet.head])
     times = replace(sheet, head=["" if _IN_FRAMES.fits(name) else name for name in sheet.head])
     with suppress(DatasetError):  # if the whole table is ambiguous too, its message is the right one
-        if (frame_pairs := find_pairs(frames)) and (time_pairs := find_pairs(times)):
-            return frame_pairs, time_pairs
+        frame_pairs, time_pairs = find_pairs(frames), find_pairs(times)
+        if frame_pairs and time_pairs:
+            of_frames, of_times = (ORDINAL.findall(sheet.head[pairs[0][0]]) for pairs in (frame_pairs, time_pairs))
+            if of_times in ([], ["1"], of_frames):  # after `start_frame`, `start2` begins another range
+                return frame_pairs, time_pairs
     return find_pairs(sheet), []
 
 

@@ -34,7 +34,7 @@ from features.datasets.annotations.label_cells import HAS_ANOMALY, MAX_LABEL_WOR
 from features.datasets.annotations.video_labels import CATEGORY
 from features.errors import DatasetError
 from features.utils.readers.label_words import Meaning, cell_meanings, is_error_text, name_words, stated_meanings
-from features.utils.readers.tables import LABEL, SCORE, ColumnKind, Sheet
+from features.utils.readers.tables import FRAME, FRAMES, LABEL, SCORE, ColumnKind, Sheet
 from features.utils.text.layout import and_more
 
 _TYPE = ColumnKind("type", "kind|action|activity")
@@ -186,6 +186,15 @@ class LabelColumn:
                         "column 'Label' if it holds the labels, or else add a column 'Label' with abnormal in each row"
                     )
 
+    def doubt(self) -> str:
+        """Return why the labels need a check: a range has no label word, or a column that may hold one is not read."""
+        column = self._deciding
+        if column is None:
+            unread = [each.name for each in self._columns if not (FRAMES | FRAME).fits(each.name)]
+            return f"{self._sheet.path} has no column 'Label', and {unread[0]} is not read" if unread else ""
+        rows = [row for row in self._ranges if column.meanings.get(column.cells[row], "missing") == "missing"]
+        return f"{self._where(rows[0])}: {_quote(column, rows[0])}, which is no label word" if rows else ""
+
     def warnings(self) -> list[str]:
         """Return a warning for each column that is overruled where it calls a range normal."""
         abnormal = [row for row in self._ranges if self.meaning(row) in ("abnormal", "missing")]
@@ -252,8 +261,8 @@ def _role(sheet: Sheet, name: str) -> _Role:
 
 
 def _may_hold_labels(column: _Column) -> bool:
-    """Return whether a column has content, other than a model's predictions."""
-    is_output = column.role == _Role.OTHER and (SCORE | PREDICTED).fits(column.name)
+    """Return whether a column has content, other than a model's predictions. Labels of 0 and 1 have any name."""
+    is_output = column.role == _Role.OTHER and (SCORE | PREDICTED).fits(column.name) and not column.is_binary
     return not is_output and (column.has_errors or any(column.cells.values()))
 
 
