@@ -53,6 +53,8 @@ def test_labels_of_one_video(tmp_path: Path, text: str) -> None:
     ("text", "message"),
     [
         ("start,end,label | 20,39,1", "the ranges may not cover all frames"),
+        ("note,start,end,frames | # to do,,,40", "has only remarks"),
+        (f"frame,label | 0,0 | {10**22},1", "line 3: .* not a whole number"),
         ("start,end,label | 0,19,1", "the ranges may not cover all frames"),
         ("start,end,label,frames | 0,1,0,100 | 2,3,1,100", "the ranges may not cover all frames"),
         ("start,end,frames | 2,3,100 | ,,100", "row 3 has no start and end frame"),
