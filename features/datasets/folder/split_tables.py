@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import PurePosixPath
 
-from features.datasets.folder.range_table import RangeTable, Row
+from features.datasets.annotations.range_table import RangeTable, Row
 from features.datasets.folder.video_names import VideoNames
 from features.datasets.splits import PARTS
 from features.errors import DatasetError
