@@ -9,7 +9,8 @@ models:
     label: Ours
     code: method
     inputs: [motion]
-    command: "python train.py --data {data} --out {out} --seed {seed} --k {k} --rows {rows}"
+    command: "python train.py --data {data} --out {out} --seed {seed} {--rows}"
+    score: "python score.py --data {data} --out {out} --k {k}"
     seeds: [0, 1, 2]
     k: 4
     rows: true

@@ -1,4 +1,4 @@
-"""Write the small synthetic videos of docs/guides/paper.md into `videos`, with the frame labels of the test videos.
+"""Write the small synthetic videos of docs/guides/paper.md into `videos` and `yard`, with the test videos' labels.
 
 Squares walk across the frame, and those nearer to the camera seem faster. In an abnormal video, one runs or falls.
 """
@@ -9,7 +9,10 @@ import av
 import numpy as np
 
 SIDE, SQUARE, FRAMES, EVENT_FRAMES = 64, 10, 48, 12
-COUNTS = {"train/normal": 6, "test/normal": 4, "test/running": 4, "test/falling": 4}
+COUNTS = {
+    "videos": {"train/normal": 6, "test/normal": 4, "test/running": 4, "test/falling": 4},
+    "yard": {"test/normal": 2, "test/running": 2, "test/falling": 2},
+}
 rng = np.random.default_rng(0)
 background = rng.integers(40, 90, (SIDE, SIDE), np.uint8)
 
@@ -41,14 +44,20 @@ def write_video(path, frames):
         file.mux(stream.encode())
 
 
-for folder, count in COUNTS.items():
-    split, category = folder.split("/")
-    for number in range(1, count + 1):
-        labels = np.zeros(FRAMES, np.int8)
-        if category != "normal":
-            start = rng.integers(FRAMES - EVENT_FRAMES)
-            labels[start : start + EVENT_FRAMES] = 1
-        write_video(Path(f"videos/{folder}/{number}.mkv"), draw_video(category, labels))
-        if split == "test":
-            Path(f"videos/labels/{folder}").mkdir(parents=True, exist_ok=True)
-            np.save(f"videos/labels/{folder}/{number}.npy", labels)
+def write_dataset(root, counts):
+    """Write a dataset with this number of videos in each folder."""
+    for folder, count in counts.items():
+        split, category = folder.split("/")
+        for number in range(1, count + 1):
+            labels = np.zeros(FRAMES, np.int8)
+            if category != "normal":
+                start = rng.integers(FRAMES - EVENT_FRAMES)
+                labels[start : start + EVENT_FRAMES] = 1
+            write_video(root / folder / f"{number}.mkv", draw_video(category, labels))
+            if split == "test":
+                (root / "labels" / folder).mkdir(parents=True, exist_ok=True)
+                np.save(root / "labels" / folder / f"{number}.npy", labels)
+
+
+for name, counts in COUNTS.items():
+    write_dataset(Path(name), counts)

@@ -36,9 +36,10 @@ VARIABLE = re.compile(r"\b[0-9a-f]{8}\b|\\textbf|\\textsuperscript\{.*?\}|[{}]")
 
 def test_the_page_shows_the_files_of_the_example():
     files = "".join(file.read_text(encoding="utf-8") for file in EXAMPLE.iterdir() if file.is_file())
-    assert [text in files for kind, text in BLOCKS if kind != "console"] == [True] * 3
+    assert [text in files for kind, text in BLOCKS if kind != "console"] == [True] * 5
     main, ablation = (yaml.safe_load((EXAMPLE / name).read_text()) for name in ("main.yaml", "ablation.yaml"))
     assert main | {"models": []} == ablation | {"models": []}
+    assert yaml.safe_load((EXAMPLE / "versions.yaml").read_text())["models"][0] == main["models"][0]
 
 
 def run_step(command, features):
@@ -83,6 +84,9 @@ def test_guide(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(shutil.copytree(EXAMPLE, tmp_path / "paper"))
     monkeypatch.delenv("FEATURES_PLAN", raising=False)
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
+    for role in ("AUTHOR", "COMMITTER"):
+        monkeypatch.setenv(f"GIT_{role}_NAME", "test")
+        monkeypatch.setenv(f"GIT_{role}_EMAIL", "test@example.org")
     features = commands(capsys)
     for command, *shown in map(str.splitlines, STEPS[2:]):
         assert_shows(shown, run_step(command, features))

@@ -3,8 +3,9 @@
 from collections.abc import Iterator
 
 from features.pipeline.state.run import Run
-from features.pipeline.state.run_model import RunRecipe, untrained_programs
+from features.pipeline.state.run_model import RunRecipe, pending_programs
 from features.pipeline.state.scope import WHOLE_PLAN, Scope
+from features.recipe import unseeded
 
 
 def trainer_problems(run: Run, scope: Scope = WHOLE_PLAN, in_this_environment: bool = True) -> list[str]:
@@ -16,14 +17,18 @@ def trainer_problems(run: Run, scope: Scope = WHOLE_PLAN, in_this_environment: b
 
 
 def _problems(run: Run, scope: Scope, in_this_environment: bool) -> Iterator[str]:
+    programs = set()
     checked = set()
-    for stage in untrained_programs(run, scope):
+    for stage in pending_programs(run, scope):
         recipe = stage.recipe
         assert isinstance(recipe, RunRecipe)
-        if in_this_environment or recipe._has_own_environment:
+        # All seeds start the same program.
+        program = unseeded(recipe.frozen())
+        if program not in programs and (in_this_environment or recipe._has_own_environment):
+            programs.add(program)
             yield recipe._software_problem()
         # All seeds get the same export.
-        export = (recipe.unseeded, *stage.reads.values())
+        export = (recipe.unseeded, recipe.trains_on, *stage.reads.values())
         if export not in checked:
             checked.add(export)
             yield recipe._input_problem(run, stage)

@@ -107,7 +107,7 @@ def test_labels_are_distinct_and_safe_as_file_names(tmp_path):
     name = own_class(tmp_path, "class Idea:\n    def __init__(self, **options): pass")
     grid = {"path": ["../a/b", "c d"], "sizes": [[1, 2], {"a": None}], "mode": ["A", "a", ""]}
     labels = [stage.label for stage in stages_of({"name": name, "label": "m", "grid": grid}).models]
-    assert labels[0] == "m,path=.._a_b,sizes=1_2,mode=no1"
+    assert labels[0] == "m,path=.._a_b,sizes=1_2,mode=value1"
     assert len({label.casefold() for label in labels}) == 12 and not set("/\\ :*?\"'") & set("".join(labels))
 
 

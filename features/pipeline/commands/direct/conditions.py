@@ -15,7 +15,7 @@ from features.pipeline.planning.planner import draft_from_forecast
 from features.pipeline.snakemake.job_resources import JobResources
 from features.pipeline.state.plan import Plan
 from features.pipeline.state.run import Run
-from features.pipeline.state.run_model import RunRecipe
+from features.pipeline.state.run_model import pending_programs
 from features.registry import plugin_packages
 
 # Of indexing and features. Beyond this, the start of Snakemake's jobs is a small part of the run.
@@ -61,8 +61,8 @@ def _can_replace_snakemake() -> bool:
 
 
 def _starts_a_trainer(run: Run) -> bool:
-    """Return whether another program trains. It may take any time, and use a GPU that our torch cannot."""
-    return any(isinstance(stage.recipe, RunRecipe) and run.needs_training(stage) for stage in run.stages.models)
+    """Return whether another program runs. It may take any time, and use a GPU that our torch cannot."""
+    return bool(pending_programs(run))
 
 
 def _is_extraction_short(forecast: Forecast) -> bool:
