@@ -49,7 +49,9 @@ def plan_seconds(project: Path, seeds: int, version: dict[str, str]) -> float:
     (project / "config.yaml").write_text(json.dumps(config))
 
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
-    subprocess.run([sys.executable, "-m", "features", "plan"], cwd=project, check=True, stdout=subprocess.DEVNULL)
+    subprocess.run(
+        [Path(sys.executable).with_name("features"), "plan"], cwd=project, check=True, stdout=subprocess.DEVNULL
+    )
     after = resource.getrusage(resource.RUSAGE_CHILDREN)
     return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
 
