@@ -95,7 +95,8 @@ def measure(part: str, root: Path, folder: Path, cores: int) -> list[dict[str, A
     changes = {"features": features, "models": [experiment.model], "report": "table"}
     write_config(work / "config.yaml", {**keys, **paths, **changes})
     run(work / "config.yaml", cores)
-    rows = entry_rows(run_entries(list_runs(Library(folder / "store", project=work))))
+    library = Library(folder / "store", project=work)
+    rows = entry_rows(run_entries(list_runs(library)), library.store)
     return [{column: in_percent(row[column]) for column in COLUMNS if row.get(column) is not None} for row in rows]
 
 

@@ -34,7 +34,8 @@ labels = torch.tensor([float(row["label"]) for row in videos], device=device)
 network = nn.Sequential(nn.Linear(bags[0].shape[1], 64), nn.ReLU(), nn.Dropout(0.5), nn.Linear(64, 1), nn.Flatten(0))
 optimiser = torch.optim.Adam(network.to(device).parameters(), lr=1e-3)
 
-for epoch in range(args.epochs):
+log = ["epoch,loss,parameters", f",,{sum(each.numel() for each in network.parameters())}"]
+for epoch in range(1, args.epochs + 1):
     for batch in torch.randperm(len(bags)).split(32):
         # A video is as abnormal as its three most abnormal clips.
         logits = torch.stack([network(bags[each]).topk(min(3, len(bags[each]))).values.mean() for each in batch])
@@ -42,14 +43,10 @@ for epoch in range(args.epochs):
         optimiser.zero_grad()
         loss.backward()
         optimiser.step()
-    print(f"epoch {epoch + 1}: loss {loss.item():.4f}")
+    log.append(f"{epoch},{loss.item()},")
+(args.out / "metrics.csv").write_text("\n".join(log), encoding="utf-8")
 torch.save(network.state_dict(), args.out / "network.pt")
 
 network.eval()
-scores = {}
-for row in read_table("test.csv"):
-    of_clips = network(read_clips(row["video"])).numpy(force=True)
-    # Each frame takes the score of the last clip that has started.
-    starts = [int(clip["start"]) for clip in read_table(f"clips/{row['video']}_clips.csv")]
-    scores[row["video"]] = of_clips[np.searchsorted(starts[1:], np.arange(int(row["frames"])), side="right")]
+scores = {row["video"]: network(read_clips(row["video"])).numpy(force=True) for row in read_table("test.csv")}
 np.savez(args.out / "scores.npz", **scores)

@@ -126,6 +126,15 @@ def loss_history(
     return as_history([{**labels, counter: at, **dict(zip(names, row, strict=False))} for at, row in rows])
 
 
+def single_values(history: Sequence[Entry]) -> dict[str, float]:
+    """Return the finite numbers whose name was logged only once, such as a count of parameters."""
+    logged: dict[str, list[Any]] = {}
+    for entry in history:
+        for name in (name for name in entry if name not in COUNTERS):
+            logged.setdefault(name, []).append(entry[name])
+    return {name: value for name, (value, *later) in logged.items() if not later and isinstance(value, int | float)}
+
+
 def read_histories(statistics: Mapping[str, Any]) -> Iterator[tuple[str, list[Entry]]]:
     """Yield the name and the history of each fold of a model, or "" and its only history."""
     folds = statistics.get("facts") if "folds" in statistics else None

@@ -34,7 +34,7 @@ EXPORTS = {
     "scores": "export scores v/test --replace --out",
     "labels": "export labels --replace --out",
 }
-FIGURES = {"figures": "runs --figures"}
+FIGURES = {"figures": "runs --per-video --figures"}
 
 
 def draw_steps(rng):

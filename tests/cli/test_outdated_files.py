@@ -71,14 +71,14 @@ def test_the_folder_of_a_removed_video_is_named(typed, project):
 def test_figures_of_earlier_results_are_named(typed, project, monkeypatch):
     monkeypatch.setattr("features.cli.shared.runs_export.FIGURE_FORMATS", ["svg"])
     touch(Path("paper"), "method.svg", "drafts/roc.svg")
-    assert "also has" not in typed("runs --figures paper")
+    assert "also has" not in typed("runs --figures paper --per-video")
     remove_video(typed)
-    assert "e.g. paper/qualitative/test_b.svg, paper/scores/test_b.svg;" in typed("runs --figures paper")
+    assert "e.g. paper/qualitative/test_b.svg, paper/scores/test_b.svg;" in typed("runs --figures paper --per-video")
     Path("other.yaml").write_text(CONFIG.replace("one", "two"))
     typed("run --config-file other.yaml")
-    assert "paper/roc.svg" in typed("runs --figures paper")
+    assert "paper/roc.svg" in typed("runs --figures paper --per-video")
     in_subfolders = len(list(Path("paper").glob("v-*/**/*.svg")))
-    assert f"also has {in_subfolders + 2} files" in typed("runs --figures paper --config-file other.yaml")
+    assert f"also has {in_subfolders + 2} files" in typed("runs --figures paper --per-video --config-file other.yaml")
 
 
 @pytest.mark.integration
@@ -86,7 +86,7 @@ def test_the_table_comes_first_and_single_videos_last(typed, project, monkeypatc
     for module in ("figures.curves", "figures.scores"):
         monkeypatch.setattr(f"features.report.results.{module}.save_figure", lambda _, stem, *rest: print(stem) or [])
     typed("run --config clips=idea.py:two")
-    progress, stems = typed("runs --figures paper").split("2 runs, in percent")
+    progress, stems = typed("runs --figures paper --per-video").split("2 runs, in percent")
     assert [stem.count("/") for stem in stems.split()] == [2] * 8 + [3] * 8
     assert "figures of single videos: 1 of 4" in progress and "features.clips=idea.py:two)" in progress
     assert "\npaper/roc\n" in typed("runs --figures paper --config none")

@@ -37,6 +37,7 @@ from features.extract.runtime.onnx_session import open_session, read_custom_head
 from features.forensics.audit_files import read_values
 from features.forensics.clip_files import read_frame_counts
 from features.forensics.video_names import read_listed_videos
+from features.models.history_file import read_history_file
 from features.models.lbrspr.pretrained.errors import read_training_errors
 from features.models.lbrspr.pretrained.networks import read_state_dicts
 from features.models.stgnf.weights import read_checkpoint
@@ -61,6 +62,7 @@ from tests.video.numbered import write_video
 PED2 = (240, 360)
 # Maximum number of masks read per video. In a run, their count is first checked against the frame count.
 FRAMES = 1000
+HISTORY = "epoch,step,phase,loss,parameters\n,0,,,1200\n0,49,train,0.5,\n1,99,train,nan,\n"
 QUOTED = "model,cite,dataset,protocol,micro_auc,ap\nA,doe24,avenue,,84.3,\nB,,ucsdped2,aivad,97.5%,60\n"
 
 
@@ -425,6 +427,7 @@ OTHERS: dict[str, Reader] = {
     "frames/json": _file("n.json", lambda path: path.write_text('{"a": 30, "b": 20}'), read_frame_counts),
     "frames/text": _file("n.txt", lambda path: path.write_text("a 30\nb 20\n"), read_frame_counts),
     "quoted": _file("papers.csv", lambda path: path.write_text(QUOTED), read_quoted),
+    "history": _file("metrics.csv", lambda path: path.write_text(HISTORY), read_history_file),
     "config": _file("config.yaml", _config, load_config),
     "boxes": _file("boxes.npz", _boxes, read_clip_boxes),
     "boxes/rows": _file("b.npy", lambda path: save_boxes(path, [frame_boxes(n) for n in (1, 3, 0, 2)]), read_box_file),

@@ -97,6 +97,13 @@ def runs(capsys):
     return run
 
 
+def comments(table):
+    """Return the differences that a table leaves to its comments, by dataset."""
+    return [
+        text for _, text in sorted(re.findall(r"^% not in the footnotes: idea on (\w+): (.*)", table, re.MULTILINE))
+    ]
+
+
 def label_sets(runs):
     rows = json.loads(runs("--json"))
     return {row["model"]: "".join(each for each in row["caveats"] if each.startswith("labels")) for row in rows}
@@ -129,6 +136,7 @@ def test_shifted_labels_differ_although_their_counts_are_equal(add, runs):
         add(label=name, labels=labels)
     sets = label_sets(runs)
     assert sets["first"] == sets["same"] != sets["shifted"]
+    assert set(sets.values()) == {f"labels with 2 abnormal frames (set {number})" for number in (1, 2)}
     assert "not comparable" in runs("--compare", "first", "shifted")
 
 
@@ -160,17 +168,26 @@ def test_edited_code_is_marked_but_not_a_comment_or_a_seed(add, runs, file, edit
     assert footnotes(runs("--latex", "--wide"), "idea") == [set(), set()]
     Path(file).write_text(edited)
     add("c")
-    (first,), (second,), (third,) = footnotes(runs("--latex", "--wide"), "idea")
+    table = runs("--latex", "--wide")
+    first, second, third = comments(table)
     assert first == second != third and re.fullmatch(r"model: idea.py:Idea \(\w{8}\)", third)
-    assert third in runs("--latex")
+    assert third in runs("--latex") and footnotes(table, "idea") == [set()] * 3
 
 
 def test_an_edited_feature_is_marked(add, runs):
     for dataset, value in (("a", "frames"), ("b", "-frames")):
         Path("nets.py").write_text(f"def embed(frames):\n    return {value}")
         add(dataset, features={"flow": "dis", "clips": "nets.py:embed"})
-    (first,), (second,) = footnotes(runs("--latex", "--wide"), "idea")
+    first, second = comments(runs("--latex", "--wide"))
     assert first != second and first.startswith("clips: nets.py:embed (")
+
+
+def test_a_footnote_keeps_the_differences_that_need_no_digest(add, capsys):
+    add("a", backbone="a long description " * 3, k=1)
+    add("b", backbone="another description " * 3, k=2)
+    status, table, notices = commands(capsys)("runs", "--latex", "--wide")
+    assert status == 0 and footnotes(table, "idea") == [{f"model: idea.py:Idea, k={k}"} for k in (1, 2)]
+    assert ["backbone=a" in each and each in notices for each in comments(table)] == [True, True]
 
 
 @pytest.mark.parametrize(

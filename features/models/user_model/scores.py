@@ -9,7 +9,7 @@ import numpy as np
 
 from features.datasets.people import NO_TRACK_ID
 from features.errors import UserCodeError
-from features.extract.clips.table import read_clips
+from features.extract.clips.table import Clips, read_clips
 from features.extract.user_code import as_numbers, describe_value
 from features.models.base import Features
 from features.models.clip_scoring import clip_to_frame_scores
@@ -110,8 +110,7 @@ def _read_frames(
         with video.open("clips") as artifact:
             clips = read_clips(artifact)
         if count == len(clips):
-            expand = partial(clip_to_frame_scores, start=clips.start, stop=clips.stop, frames=video.frames)
-            return FrameScores(expand(values), filled=int((expand(missing) > 0).sum()) if missing.any() else 0)
+            return expand_clip_scores(values, missing, clips, video.frames)
         expected += f" or per clip ({len(clips)})"
     if class_name is not None:
         raise UserCodeError(
@@ -122,6 +121,12 @@ def _read_frames(
         expected += f", or {{{kind!r}: values}} with one per row"
     expected += f", or maps ({video.frames}, rows, columns){_padding_advice(scores, video.frames)}"
     raise UserCodeError(f"score returned {describe_value(result)} for {video.name}; expected {expected} ({where})")
+
+
+def expand_clip_scores(values: np.ndarray, missing: np.ndarray, clips: Clips, frames: int) -> FrameScores:
+    """Put one score per clip on the frames. `values` and `missing` (clips,) are the results of `fill_margins`."""
+    expand = partial(clip_to_frame_scores, start=clips.start, stop=clips.stop, frames=frames)
+    return FrameScores(expand(values), filled=int((expand(missing) > 0).sum()) if missing.any() else 0)
 
 
 def _padding_advice(result: Any, frames: int) -> str:

@@ -19,6 +19,7 @@ from features.models.imported import ScoreImportRecipe, digest_of_scores
 from features.models.user_model.scores import FrameScores, fill_margins
 from features.pipeline.jobs.job_logging import LOGGER
 from features.pipeline.state.run import Run
+from features.pipeline.steps.clip_scores import read_clip_scores
 from features.recipe import Weights
 from features.utils.readers.tables import SCORE
 from features.video.index import VideoIndex
@@ -35,18 +36,28 @@ def read_imported_scores(
     names: Sequence[str] = (),
     row_advice: str = _ROW_ADVICE,
     copies_must_agree: bool = False,
+    clips: str | None = None,
 ) -> dict[str, FrameScores]:
     """Return each video's name -> the scores of its sampled frames. The `names` of the rows default to their IDs.
+
+    Scores that fit neither the frames nor 16-frame clips may be one per row of the feature `clips`.
 
     Raises DatasetError unless every video has scores, and with `copies_must_agree` if identical videos' differ.
     """
     named = dict(zip(names or [run.videos[row].id for row in rows], rows, strict=True))
     indexes = {name: run.index(row) for name, row in named.items()}
     sampled = {name: run.frame_numbers(row) for name, row in named.items()}
+    sources = {name: run.videos.digests[row] for name, row in named.items()}
     given, classes = _read_files(recipe)
     try:
         reading = _without_missing_frames(_choose_reading(given, indexes, sampled, row_advice), indexes)
-        _require_every_video(reading, indexes, sampled)
+        _require_every_video(reading, indexes, sampled, bool(clips))
+    except (ConfigError, DatasetError) as error:
+        if clips and (scores := read_clip_scores(run, clips, named, given, classes)):
+            LOGGER.info("%s has one score per row of %s", recipe.file.name, clips)
+            return _same_for_copies(scores, sources, copies_must_agree)
+        raise DatasetError(f"{recipe.file.name}: {error}") from None
+    try:
         reading.require_certain(run.dataset)
     except (ConfigError, DatasetError) as error:
         raise DatasetError(f"{recipe.file.name}: {error}") from None
@@ -55,7 +66,6 @@ def read_imported_scores(
     LOGGER.info("%s has %s, and counts %s", recipe.file.name, reading.layout.text, counted)
     by_class = {name: _without_missing_frames(reading.like(values), indexes) for name, values in classes.items()}
     scores = {video: _on_sampled_frames(reading, by_class, video, numbers) for video, numbers in sampled.items()}
-    sources = {name: run.videos.digests[row] for name, row in named.items()}
     return _same_for_copies(scores, sources, copies_must_agree)
 
 
@@ -113,7 +123,9 @@ def _without_missing_frames(reading: Reading, indexes: Mapping[str, VideoIndex])
     return replace(reading, scores=reading.scores | kept, misfits=misfits)
 
 
-def _require_every_video(reading: Reading, indexes: Mapping[str, VideoIndex], sampled: ByVideo) -> None:
+def _require_every_video(
+    reading: Reading, indexes: Mapping[str, VideoIndex], sampled: ByVideo, has_clips: bool
+) -> None:
     """Raise DatasetError unless each video has scores that fit its frames."""
     if absent := [video for video in indexes if not len(reading.scores.get(video, ()))]:
         unused = [name for name in reading.scores if name and name not in indexes]
@@ -125,9 +137,10 @@ def _require_every_video(reading: Reading, indexes: Mapping[str, VideoIndex], sa
         video = reading.misfits[0]
         frames = indexes[video].frames
         sampling = f", of which {len(sampled[video]):,} are sampled" if len(sampled[video]) != frames else ""
+        per_row = "one per row of their features, " if has_clips else ""
         raise DatasetError(
             f"{video} has {len(reading.scores[video]):,} scores and {frames:,} frames{sampling}; give all videos one "
-            "score per frame, or all one per 16-frame clip, and use the same 'frames' as for the export"
+            f"score per frame, {per_row}or all one per 16-frame clip, and use the same 'frames' as for the export"
         )
 
 

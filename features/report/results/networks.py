@@ -35,6 +35,7 @@ class Component(NamedTuple):
     owner   the backend and its place in the recipe. An option is only compared with those of the same owner
     option  the name of an option
     preset  what chose a value that the user did not. Values from the same preset count as equal
+    has_digest  whether its `name` ends with a digest, which stands for what is left out
     """
 
     name: str
@@ -42,6 +43,7 @@ class Component(NamedTuple):
     owner: str = ""
     option: str = ""
     preset: str = ""
+    has_digest: bool = False
 
 
 Networks = dict[str, list[Component]]  # by `model` or a feature's kind
@@ -62,16 +64,43 @@ def find_networks(store: "Store | RemoteStore", run: StoredRun) -> Networks:
 
 def describe_differences(own: Networks, line: Sequence[Networks]) -> Iterator[str]:
     """Describe each kind of `own` in which the results of a line differ, as in `flow: dis, quality=fast`."""
-    for kind, components in own.items():
-        versions = [networks.get(kind, []) for networks in line]
-        parts = [_named_parts(version) for version in versions]
-        varied = _varied_options(versions)
-        if varied or len({frozenset(each.digest or each.name for each in version) for version in parts}) > 1:
-            others = [each for version in parts for each in version]
-            named = dict.fromkeys(_distinct_name(each, others) for each in _named_parts(components))
-            options = dict.fromkeys(each.name for each in components if (each.owner, each.option) in varied)
-            if named or options:
-                yield f"{kind}: {', '.join([*named, *_first_options(list(options))])}"
+    for kind in own:
+        if parts := _differing_parts(kind, own, line):
+            yield f"{kind}: {', '.join(parts)}"
+
+
+def readable_differences(own: Networks, line: Sequence[Networks]) -> Iterator[str]:
+    """Like `describe_differences`, but with only the parts that need no digest, and only if those differ."""
+
+    def readable(kind: str, networks: Networks) -> list[str]:
+        return [text for text, has_digest in _differing_parts(kind, networks, line).items() if not has_digest]
+
+    for kind in own:
+        parts = readable(kind, own)
+        if parts and any(readable(kind, other) != parts for other in line):
+            yield f"{kind}: {', '.join(parts)}"
+
+
+def unreadable_differences(own: Networks, line: Sequence[Networks]) -> list[str]:
+    """Return those of `describe_differences` that `readable_differences` shortens or leaves out."""
+    readable = set(readable_differences(own, line))
+    return [text for text in describe_differences(own, line) if text not in readable]
+
+
+def _differing_parts(kind: str, own: Networks, line: Sequence[Networks]) -> dict[str, bool]:
+    """Return the text of each part of one kind -> whether it has a digest. Empty if the line's results agree."""
+    components = own.get(kind, [])
+    versions = [networks.get(kind, []) for networks in line]
+    parts = [_named_parts(version) for version in versions]
+    varied = _varied_options(versions)
+    if not varied and len({frozenset(each.digest or each.name for each in version) for version in parts}) <= 1:
+        return {}
+
+    others = [each for version in parts for each in version]
+    names = {_distinct_name(each, others): each.name for each in _named_parts(components)}
+    options = {each.name: each.has_digest for each in components if (each.owner, each.option) in varied}
+    shown = {text: options.get(text, True) for text in _first_options(list(options))}
+    return {text: text != name for text, name in names.items()} | shown
 
 
 def _named_parts(components: Sequence[Component]) -> list[Component]:
@@ -127,8 +156,10 @@ def _components(
             file = value["name"].removesuffix("/model.safetensors")  # a Hub model is named by its folder
             yield kind, Component(PurePosixPath(file).name, value["sha256"])
         elif not _is_digest(value):
-            text = f"{path.removeprefix('options.')}={_format_value(value)}"
-            yield kind, Component(text, "", backend.owner, path, backend.preset if path in unstated else "")
+            whole = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
+            text = f"{path.removeprefix('options.')}={_shorten(whole)}"
+            preset = backend.preset if path in unstated else ""
+            yield kind, Component(text, "", backend.owner, path, preset, has_digest=len(whole) > MAX_VALUE_LENGTH)
 
 
 def _backend(recipe: Mapping[str, Any], values: Mapping[str, Any], place: str) -> Component:
@@ -188,8 +219,7 @@ def _flatten(values: Mapping[Any, Any], prefix: str = "") -> Iterator[tuple[str,
             yield f"{prefix}{name}", value
 
 
-def _format_value(value: Any) -> str:
-    text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
+def _shorten(text: str) -> str:
     if len(text) <= MAX_VALUE_LENGTH:
         return text
     return f"{text[: MAX_VALUE_LENGTH - KEY_DIGITS]}... ({digest('value', ascii(text))[:KEY_DIGITS]})"

@@ -15,7 +15,8 @@ from features.report.results.class_maps import defect_notes
 from features.report.results.columns import LOCALISATION_METRICS, MetricColumn
 from features.report.results.latex import escape, format_value, varied_features
 from features.report.results.leads import TRAINED_MODEL
-from features.report.results.networks import describe_differences
+from features.report.results.logged import LOGGED, format_logged
+from features.report.results.networks import Networks, readable_differences, unreadable_differences
 from features.report.results.options import grid_value_key, split_grid_label
 from features.report.results.quoted import Quoted
 from features.report.results.rows import (
@@ -52,13 +53,19 @@ class Cell:
 
 @dataclass
 class Line:
-    """A name as LaTeX, its cells, and its values of a grid's options."""
+    """A name as LaTeX, its cells, and its values of a grid's options.
+
+    texts     the title of a further column -> its value, or those on each dataset if they differ
+    comments  the differences between its results that are too technical for a footnote
+    """
 
     name: str
     role: str
     cells: dict[Place, Cell] = field(default_factory=dict)
     options: dict[str, str] = field(default_factory=dict)
     notes: list[str] = field(default_factory=list)
+    texts: dict[str, list[str]] = field(default_factory=dict)
+    comments: list[str] = field(default_factory=list)
 
 
 def model_lines(rows: Sequence[Row], metrics: Metrics, leads: Sequence[RivalLead] = ()) -> list[Line]:
@@ -79,7 +86,21 @@ def _model_line(name: str, results: _Results, metrics: Metrics, leads: Mapping[H
         line.cells |= {(column, metric): _result_cell(row, metric.key, results) for metric in defined}
         if lead := leads.get(row["identity"]):
             line.cells[column, None] = _lead_cell(lead)
+        line.comments += (
+            f"{name} on {row['dataset']}: {each}" for each in unreadable_differences(*_networks(row, results))
+        )
+
+    for key in (key for key in first if key.startswith(LOGGED)):
+        line.texts[key.removeprefix(LOGGED)] = _logged_texts(
+            [results[each][key] for each in metrics if each in results]
+        )
     return line
+
+
+def _logged_texts(values: Sequence[float | None]) -> list[str]:
+    """Format a number once if it is the same on all datasets, and else for each."""
+    texts = ["--" if value is None else format_logged(value) for value in values]
+    return texts[:1] if len(set(texts)) == 1 else texts
 
 
 def baseline_line(rows: Sequence[Row], metrics: Metrics) -> Line:
@@ -96,7 +117,7 @@ def baseline_line(rows: Sequence[Row], metrics: Metrics) -> Line:
 def quoted_line(quoted: Quoted, rows: Sequence[Row], metrics: Metrics) -> Line:
     """Place a paper's results beside those that are comparable, or else unranked in a column of their own."""
     citation = rf"~\cite{{{','.join(quoted.citations)}}}" if quoted.citations else ""
-    line = Line(escape(quoted.model) + citation, QUOTED)
+    line = Line(escape(quoted.model) + citation, QUOTED, texts=dict(quoted.texts))
     shown = dict.fromkeys((column[0], metric) for column, listed in metrics.items() for metric in listed)
     for dataset, metric in shown:
         if not (result := quoted.values.get((dataset, metric.key))):
@@ -231,14 +252,19 @@ def _notes(row: Row, key: str, line: _Results) -> list[str]:
     """Return a result's footnotes: what it is, its caveats, and the parts in which its line's methods differ."""
     varies = shown_spread(row, key) is not None
     seeds = f"mean ± standard deviation of {row['seeds']} seeds" if varies else ONE_MODEL
-    is_imported = IMPORTED_SCORES in row["caveat"]  # each dataset has its own file
-    others = [each for each in line.values() if not is_imported or each["dataset"] == row["dataset"]]
     return [
         seeds if row["role"] == "model" else row["model"],
         *defect_notes([key]),
         *filter(None, [override_note(row), varied_features(row), *row["caveat"].split("; ")]),
-        *describe_differences(row.get("networks") or {}, [each.get("networks") or {} for each in others]),
+        *readable_differences(*_networks(row, line)),
     ]
+
+
+def _networks(row: Row, line: _Results) -> tuple[Networks, list[Networks]]:
+    """Return the components of a result, and those of the results with which it is compared."""
+    is_imported = IMPORTED_SCORES in row["caveat"]  # each dataset has its own file
+    others = [each for each in line.values() if not is_imported or each["dataset"] == row["dataset"]]
+    return row.get("networks") or {}, [each.get("networks") or {} for each in others]
 
 
 def _is_fair(row: Row) -> bool:

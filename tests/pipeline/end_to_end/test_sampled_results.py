@@ -66,7 +66,7 @@ def test_every_output_says_that_frames_were_sampled(capsys):
 
 
 def test_the_qualitative_figure_shows_the_scored_frames(capsys, tmp_path):
-    runs(capsys, "--figures", str(tmp_path))
+    runs(capsys, "--figures", str(tmp_path), "--per-video")
     for name in ("qualitative.svg", "qualitative/test_a.svg"):
         figure = (tmp_path / name).read_text(encoding="utf-8")
         images = [np.frombuffer(base64.b64decode(data), np.uint8) for data in re.findall(r'base64,([^"]+)', figure)]

@@ -8,6 +8,7 @@ from features.models.base import Features
 from features.pipeline.state.dataset.ground_truth import load_ground_truth
 from features.pipeline.state.run import Run
 from features.pipeline.state.training.lazy_inputs import Lazy, open_stored_feature, portable, with_absolute_paths
+from features.pipeline.state.training.validation_videos import as_validation_video
 
 
 def open_features(run: Run, row: int, stage: ModelStage, taught: bool = False) -> Features:
@@ -31,3 +32,11 @@ def open_features(run: Run, row: int, stage: ModelStage, taught: bool = False) -
         began=run.began(stage, row),
         _footage_clock=Lazy(partial(run._footage_seconds, row)),
     )
+
+
+def open_validation_video(run: Run, row: int, stage: ModelStage) -> Features:
+    """Open a validation video's features, with all its labels, whatever the model's supervision."""
+    annotation = run.videos[row].annotation
+    category = annotation.category if annotation else ""
+    features = open_features(run, row, stage)
+    return as_validation_video(features, category, portable(load_ground_truth(run, row)))

@@ -15,8 +15,9 @@ def withheld_warning(run: Run, stage: ModelStage) -> str:
     if not wants_validation(stage) or offered == len(run.validation_rows):
         return ""
     given = f"{offered:,} of {len(run.validation_rows):,} validation videos" if offered else "validation=None"
+    receiver = "the script" if stage.recipe._gets_whole_dataset else "fit"
     return (
-        f"fit gets {given}, since {'the others' if offered else 'the validation videos'} are also test videos; "
+        f"{receiver} gets {given}, since {'the others' if offered else 'the validation videos'} are also test videos; "
         "put different videos into val/ and test/"
     )
 
@@ -42,8 +43,20 @@ def missing_validation(run: Run, stage: ModelStage) -> str:
     """Explain that a model lacks validation videos, as a phrase to follow its name; "" if it does not."""
     if not wants_validation(stage) or stage.recipe._validation == "optional" or run.validation_rows:
         return ""
+    return f"needs labelled validation videos for fit, but there are none; {_validation_advice(run)}"
+
+
+def unmet_validation_option(run: Run, stage: ModelStage) -> str:
+    """Explain that a script asks for validation videos, but would get none; "" if it would not."""
+    if not wants_validation(stage) or run.rows_for_validation(stage):
+        return ""
+    problem = "has 'validation_videos', but there are no labelled ones besides the test videos"
+    return f"{stage.label} {problem}; {_validation_advice(run)}"
+
+
+def _validation_advice(run: Run) -> str:
     folders = "put some into val/normal/ and val/abnormal/, or " if run.dataset.own else ""
-    return f"needs labelled validation videos for fit, but there are none; {folders}set the dataset's holdout: 0.2"
+    return f"{folders}set the dataset's holdout: 0.2"
 
 
 def without_unused_notes(run: Run, notes: Iterable[str]) -> list[str]:

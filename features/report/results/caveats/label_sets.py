@@ -16,7 +16,7 @@ from features.evaluate.curves import LABELS, VIDEO_OFFSETS
 from features.evaluate.evaluation import ResultRow
 from features.evaluate.metrics.frame_level import UNKNOWN_LABEL
 from features.report.results.tables import SeedFamily
-from features.report.runs.rows import KEY_DIGITS, StoredRun
+from features.report.runs.rows import StoredRun
 from features.store.library import Library
 from features.store.lookup.video_metadata import DatasetMetadata, VideoMetadata
 from features.utils.text.formatting import format_count
@@ -156,12 +156,12 @@ def _agree_on_shared_frames(first: LabelledVideo, second: LabelledVideo) -> bool
 
 
 def _name_sets(sets: Sequence[Sequence[GroundTruth]], suffix: str) -> dict[str, str]:
-    """Return content -> the name of its set. A single set without `suffix` has none. Equal names get a digest."""
+    """Return content -> the name of its set. A single set without `suffix` has none. Equal names get a number."""
     with_videos = len({len(members[0].videos) for members in sets}) > 1
     names = [_describe(members[0].videos, with_videos) + suffix for members in sets]
     return {
-        truth.content: f"{name} ({members[0].content[:KEY_DIGITS]})" if names.count(name) > 1 else name
-        for name, members in zip(names, sets, strict=True)
+        truth.content: f"{name} (set {number})" if names.count(name) > 1 else name
+        for number, (name, members) in enumerate(zip(names, sets, strict=True), 1)
         for truth in members
         if suffix or len(sets) > 1
     }

@@ -23,6 +23,7 @@ class RunLibrary(Library):
         super().__init__(run.store)
         self._run, self._names = run, stage.reads
         self._rows = {run.videos[row].id: row for row in run.trained_on(stage).used}
+        self._rows |= {run.videos[row].id: row for row in run.validated_on(stage).used}
 
     def source(self, dataset: str, video: str) -> str | None:
         """Return a video's digest."""
