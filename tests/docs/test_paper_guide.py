@@ -27,7 +27,7 @@ NUMBER = re.compile(r"[-+]?\d+\.\d+")
 COLUMN, PAGE = 228, 467  # of a two-column article, in the points of a PDF
 FIGURE_WIDTHS = {
     **dict.fromkeys(["main/scores.pdf", "ablation/scores.pdf", "ablation/qualitative.pdf"], PAGE),
-    **dict.fromkeys(["ablation/roc.pdf", "ablation/grid-Ours_k.pdf", "ablation/scores/test_normal_1.pdf"], COLUMN),
+    **dict.fromkeys(["ablation/roc.pdf", "ablation/grid-Ours_k.pdf", "videos/scores/test_normal_1.pdf"], COLUMN),
 }
 # Optical flow differs a little between processors. The script then draws other cells, and another row may be best.
 TOLERANCE = 3.0  # points
@@ -92,6 +92,7 @@ def test_guide(tmp_path, monkeypatch, capsys):
         assert_shows(shown, run_step(command, features))
     assert "Overfull" not in Path("paper.log").read_text(errors="replace")
 
+    run_step("features runs --config-file ablation.yaml --figures figures/videos --per-video", features)
     for figure, width in FIGURE_WIDTHS.items():
         box = re.search(rb"/MediaBox \[ 0 0 (\S+)", Path("figures", figure).read_bytes())
         assert float(box[1]) <= width, figure

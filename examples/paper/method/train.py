@@ -22,3 +22,4 @@ normal = np.concatenate([moving_cells(args.data, video, row_weight)[1] for video
 normal = normal[np.lexsort(normal.T)]  # so that a seed draws the same cells in any order of the videos
 memory = np.random.default_rng(args.seed).choice(normal, MEMORY_SIZE, replace=False)
 np.savez(args.out / "model.npz", memory=memory, row_weight=row_weight)
+(args.out / "metrics.csv").write_text(f"parameters\n{memory.size}\n", encoding="utf-8")
