@@ -8,9 +8,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from features.errors import UserCodeError
-from features.pipeline.state.training.exports import SharedFiles
+from features.pipeline.state.training.exports import SharedFiles, has_digest
 from features.utils.files.atomic import make_folder, remove_path
-from features.utils.files.hashing import file_sha256
 from features.utils.files.output_files import DISK_FULL
 
 # Paths are text in this module, since a training may link half a million files while its GPU waits.
@@ -20,7 +19,7 @@ from features.utils.files.output_files import DISK_FULL
 class _Link(NamedTuple):
     source: str
     inode: int
-    digest: str
+    digest: str | int
 
 
 class Links:
@@ -98,7 +97,7 @@ def _has_changed(path: str, link: _Link) -> bool:
     for name in (path, link.source):
         with suppress(OSError):
             if _is_linked_file(name, link):
-                return file_sha256(Path(name)) != link.digest
+                return not has_digest(name, link.digest)
     return False
 
 
