@@ -14,6 +14,7 @@ from features.errors import SourceError
 from features.extract.cuts import Segment
 from features.extract.frames.stored import StoredFrames
 from features.store.artifact import Artifact
+from features.store.layout import kind_of
 from features.video.index import VideoIndex
 from features.video.reading import DEFAULT_LIMITS, ReaderName, read_blocks
 from features.video.sampling import Sampling, frame_size, sampled_frames
@@ -174,11 +175,13 @@ def regroup(runs: Iterable[Iterator[np.ndarray]], rows: int) -> Iterator[np.ndar
 def precomputed_files(video: VideoInput, role: str, example: str) -> list[Path]:
     """Return a video's precomputed files for a role. For a recording, that is its source, unless that has another role.
 
+    A variant's own role, such as `clips-audio`, is never that of a source.
+
     Raises SourceError if there are none. `example` is the suffix of a typical file name, for the message.
     """
     if paths := files_of(video.files, role):
         return paths
-    if video.index.reader == "none" and video.path not in video.files.values():
+    if video.index.reader == "none" and role == kind_of(role) and video.path not in video.files.values():
         return [video.path]
     name = video.names[0]
     raise SourceError(

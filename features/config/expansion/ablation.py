@@ -92,6 +92,15 @@ def list_variants(kind: str, listed: Choices, has_grid: Callable[[Entry], bool])
             yield Variant(entry, label)
 
 
+def with_own_folder(kind: str, variant: Variant, published: Collection[str]) -> Variant:
+    """Let imported clips read the folder that `published` lists under their name, such as `clips-audio`, if any."""
+    options = {"backend": variant.choice} if isinstance(variant.choice, str) else variant.choice
+    role = f"{kind}-{variant.label}"
+    if kind != "clips" or options.get("backend") != "import" or role not in published:
+        return variant
+    return replace(variant, choice={**options, "role": role})
+
+
 class Ablation:
     """The variants of each feature kind. Raises ConfigError if grids give too many combinations."""
 

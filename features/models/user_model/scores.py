@@ -11,7 +11,7 @@ from features.datasets.people import NO_TRACK_ID
 from features.errors import UserCodeError
 from features.extract.clips.table import read_clips
 from features.extract.user_code import as_numbers, describe_value
-from features.models.base import Features
+from features.models.base import Features, input_kind
 from features.models.clip_scoring import clip_to_frame_scores
 from features.models.scores import (
     CELL_GRIDS,
@@ -106,8 +106,8 @@ def _read_frames(
     values, missing = fill_margins(np.empty(0) if scores is None or not count else scores.ravel().astype(np.float64))
     if count == video.frames:
         return FrameScores(values, filled=int(missing.sum()))
-    if "clips" in reads:
-        with video.open("clips") as artifact:
+    if first_clips := next((name for name in reads if input_kind(name) == "clips"), None):
+        with video.open(first_clips) as artifact:
             clips = read_clips(artifact)
         if count == len(clips):
             expand = partial(clip_to_frame_scores, start=clips.start, stop=clips.stop, frames=video.frames)

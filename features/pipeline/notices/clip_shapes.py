@@ -25,8 +25,9 @@ def shape_warnings(run: Run, most: int | None = MAX_NAMED_VIDEOS) -> list[str]:
     lines = []
     for name, shapes in _imported_shapes(run).items():
         usual, odd = _usual_shapes(run, shapes), _odd_rows(run, shapes)
+        role = run.stages.feature(name).roles[0]
         lines += [
-            f"Unequal {name}: {_describe_video(run.videos[row], shapes[row], usual[run.videos[row].split])}."
+            f"Unequal {name}: {_describe_video(run.videos[row], role, shapes[row], usual[run.videos[row].split])}."
             for row in odd[:most]
         ]
         if more := len(odd) - len(odd[:most]):
@@ -116,9 +117,9 @@ def _most_common(shapes: Iterable[Shape]) -> Shape:
     return max(counts, key=lambda shape: (counts[shape], shape))
 
 
-def _describe_video(video: Video, shape: Shape, usual: Shape) -> str:
+def _describe_video(video: Video, role: str, shape: Shape, usual: Shape) -> str:
     """Describe how a video differs, with its first missing file if it has one file per crop."""
-    (crops, channels), files = shape, files_of(video.files, "clips")
+    (crops, channels), files = shape, files_of(video.files, role)
     advice = "check that its files are complete and from the same release"
     if channels != usual[1]:
         return f"{video.id} has {format_count(channels, 'channel')} instead of {usual[1]:,}; {advice}"

@@ -6,6 +6,7 @@ from contextlib import suppress
 from typing import Any
 
 from features.errors import StoreError
+from features.store.layout import kind_of
 from features.store.store import Store
 
 
@@ -49,7 +50,8 @@ def _stored_inputs(store: Store, inputs: Mapping[str, str | list[str]], everythi
     """Yield (kind, key) of the inputs that are stored artifacts, not digests of videos, files or labels."""
     for role, entry in inputs.items():
         keys = input_digests(entry) if everything else input_digests(entry)[:1]
-        yield from ((role, key) for key, exists in zip(keys, store.present(role, keys), strict=True) if exists)
+        kind = kind_of(role)
+        yield from ((kind, key) for key, exists in zip(keys, store.present(kind, keys), strict=True) if exists)
 
 
 def input_digests(entry: str | list[str]) -> list[str]:

@@ -5,7 +5,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from features.config.expansion.ablation import list_variants
+from features.config.expansion.ablation import list_variants, with_own_folder
 from features.config.schema import Config
 from features.config.stages import Stages
 from features.datasets.config_facts import ClipImport
@@ -16,16 +16,16 @@ from features.recipe import Context
 
 
 def configured_imports(config: Config) -> list[ClipImportRecipe]:
-    """Return the recipe of each imported variant of `clips`."""
+    """Return the recipe of each imported variant of `clips`, except those with a folder of their own."""
     with suppress(FeaturesError):  # resolving the config reports it, together with its other errors
-        return list(_configured_imports(config))
+        return [recipe for recipe in _configured_imports(config) if not recipe._has_own_folder]
     return []
 
 
 def resolved_imports(stages: Stages) -> list[ClipImportRecipe]:
     """Return the same from resolved recipes. Those of a `learned` model replace the config's."""
     sources = (recipe.source for recipe in stages.features.values() if isinstance(recipe, ClipsRecipe))
-    return [source for source in sources if isinstance(source, ClipImportRecipe)]
+    return [source for source in sources if isinstance(source, ClipImportRecipe) and not source._has_own_folder]
 
 
 def describe_import(recipes: Sequence[ClipImportRecipe], folder: Path | None) -> ClipImport:
@@ -42,7 +42,8 @@ def describe_import(recipes: Sequence[ClipImportRecipe], folder: Path | None) ->
 def _configured_imports(config: Config) -> Iterator[ClipImportRecipe]:
     choices = config.features.get("clips", ())
     for variant in list_variants("clips", choices, lambda entry: entry.get("backend") == "import" and "grid" in entry):
-        options = {"backend": variant.choice} if isinstance(variant.choice, str) else dict(variant.choice)
+        choice = with_own_folder("clips", variant, config.published).choice
+        options = {"backend": choice} if isinstance(choice, str) else dict(choice)
         if options.get("backend") == "import":
             known = {name: value for name, value in options.items() if name in ClipImportRecipe.model_fields}
             yield ClipImportRecipe.configured(known, Context(config.dataset_name, config.weights, {}))

@@ -75,7 +75,13 @@ def trained_stages(config: Config) -> Stages | None:
 
 
 def _imports(config: Config, kind: str) -> list[bool]:
-    """Return whether each variant of a feature is imported, from the config's entries alone."""
+    """Return whether each variant of a feature is imported, from the config's entries alone.
+
+    One with a folder of its own is left out, since it needs nothing of the dataset.
+    """
     choices = config.features.get(kind, ())
     entries = choices if isinstance(choices, list | tuple) else [choices]
-    return [(entry if isinstance(entry, str) else entry.get("backend")) == "import" for entry in entries]
+    options = ({"backend": entry} if isinstance(entry, str) else entry for entry in entries)
+    return [
+        each.get("backend") == "import" for each in options if f"{kind}-{each.get('label')}" not in config.published
+    ]

@@ -13,12 +13,13 @@ import numpy as np
 
 from features.models.base import FrameTruth
 from features.store.artifact import Artifact
+from features.store.layout import kind_of
 from features.store.store import Store
 
 
 def open_stored_feature(store: Store, keys: Mapping[str, str], kind: str) -> Artifact:
     """Open one video's artifact of `kind`. As a `partial`, this can be pickled, unlike a closure over the run."""
-    return store.open(kind, keys[kind])
+    return store.open(kind_of(kind), keys[kind])
 
 
 @lru_cache(maxsize=1)

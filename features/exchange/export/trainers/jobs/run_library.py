@@ -12,16 +12,21 @@ from features.errors import DatasetError, NotStored
 from features.pipeline.state.dataset.ground_truth import video_metadata_json
 from features.pipeline.state.run import Run
 from features.store.artifact import Artifact
+from features.store.layout import kind_of
 from features.store.library import Library
 from features.store.lookup.video_metadata import DatasetMetadata
 
 
 class RunLibrary(Library):
-    """Answers an export's questions with the keys that the model's key covers."""
+    """Answers an export's questions with the keys that the model's key covers.
 
-    def __init__(self, run: Run, stage: ModelStage) -> None:
+    `names` maps each kind that it offers to a feature. By default, those are the model's inputs.
+    """
+
+    def __init__(self, run: Run, stage: ModelStage, names: Mapping[str, str] | None = None) -> None:
         super().__init__(run.store)
-        self._run, self._names = run, stage.reads
+        self._run = run
+        self._names = names or stage.reads
         self._rows = {run.videos[row].id: row for row in run.trained_on(stage).used}
 
     def source(self, dataset: str, video: str) -> str | None:
@@ -36,7 +41,7 @@ class RunLibrary(Library):
         """Open the model's variant of a feature."""
         if video not in self._rows or kind not in self._names:
             raise NotStored(f"this run has no {kind} of {video}")
-        return self._run.store.open(kind, self._run.keys[self._names[kind]][self._rows[video]])
+        return self._run.store.open(kind_of(kind), self._run.keys[self._names[kind]][self._rows[video]])
 
     def dataset(self, name: str, kinds: Collection[str] = ()) -> DatasetMetadata:
         """Return the metadata of the run's videos."""
