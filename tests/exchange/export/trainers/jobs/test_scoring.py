@@ -30,7 +30,8 @@ import csv, pathlib
 import numpy as np
 step, data, out = sys.argv[1], *map(pathlib.Path, sys.argv[2:4])
 rows = list(csv.DictReader((data / "test.csv").read_text().splitlines()))
-files = [path for path in data.rglob("*") if path.suffix in (".npy", ".json") and "mask" not in str(path)]
+files = [path for path in data.rglob("*") if path.suffix in (".npy", ".json", ".jpg")]
+files = [path for path in files if path.parent.name not in ("labels", "test_frame_mask")]
 log(step=step, tested=len(rows), files=len(files), has_planted=os.path.exists("planted.py"))
 if step == "train":
     (out / "network.txt").write_text(str(10 + int(sys.argv[4])))
@@ -65,7 +66,7 @@ def code(project):
 
 
 def steps(project):
-    """Return each start's step, its test videos, and the videos with features in its `{data}`."""
+    """Return each start's step, its test videos, and the files of features in its `{data}`."""
     starts = project.starts()
     assert not any(start["has_planted"] for start in starts)
     return [(start["step"], start["tested"], start["files"]) for start in starts]
@@ -110,6 +111,25 @@ def test_each_command_gets_its_own_videos_in_a_layout(project, code, with_poses,
     project.run(models=[entry], **with_poses)
     assert steps(project) == [("train", 0, trained), ("test", 2, 2)]
     np.testing.assert_array_equal(frame_scores(project, entry, "test/fall", **with_poses), EXPECTED)
+
+
+def test_each_command_gets_its_own_folders_of_images(project, code):
+    entry = ENTRY | {"layout": "frames", "test_labels": False}
+    project.run(models=[entry], features={"frames": "jpeg"})
+    assert steps(project) == [("train", 0, 48), ("test", 2, 96)]
+    np.testing.assert_array_equal(frame_scores(project, entry, "test/fall", features={"frames": "jpeg"}), EXPECTED)
+
+
+def test_only_the_training_gets_validation_videos_and_the_test_may_score_rows(project, code):
+    (project.videos / "val/normal").mkdir(parents=True)
+    write_video(project.videos / "val/normal/a.mp4", range(9, 57), size=(64, 48), rate=30)
+    main = code / "main.py"
+    main.write_text(main.read_text().replace('int(row["frames"])', "6"))
+    entry = ENTRY | {"validation_videos": True}
+    changes = {"features": {"clips": {"backend": "embed.py:embed", "length": 8, "stride": 8}}}
+    project.run(models=[entry], **changes)
+    assert steps(project) == [("train", 0, 3), ("test", 2, 2)]
+    np.testing.assert_array_equal(frame_scores(project, entry, "test/fall", **changes), 113 + np.arange(48) // 8)
 
 
 def test_other_datasets_are_scored_with_the_code_of_the_users_config(project, code, monkeypatch, capsys):
