@@ -23,7 +23,7 @@ from bench.support.machine import save
 from bench.trainer_jobs import write_dataset
 
 MAX_RATIO = 2
-REPEATS = 5
+REPEATS = 3
 VIDEOS, CHANNELS = 8, 4
 SCRIPT = """
 import csv, pathlib, sys

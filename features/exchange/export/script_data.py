@@ -52,9 +52,10 @@ def export_data(config: Config, label: str | None, out: Path) -> tuple[list[str]
 
 def _choose_script(run: Run, label: str | None) -> ModelStage:
     """Return the named script, or the first if all get the same data."""
-    scripts = {stage.label: stage for stage in run.stages.models if isinstance(stage.recipe, ScriptRecipe)}
+    trained = (stage for stage in run.stages.models if not stage.learned)
+    scripts = {stage.label: stage for stage in trained if isinstance(stage.recipe, ScriptRecipe)}
     if not scripts:
-        raise ConfigError("the config has no model `script`; name its file with --config-file")
+        raise ConfigError("this config trains no `script`; name one that does with --config-file")
     if label is not None:
         require_known("--model", [label], scripts, "script")
         return scripts[label]
