@@ -19,6 +19,8 @@ RGB = {"backend": "import", "provenance": "xd"}
 AUDIO = {"backend": "import", "label": "audio", "provenance": "VGGish of XD-Violence"}
 TEXT = {"backend": "import", "label": "text", "provenance": "CLIP of each frame", "length": 1, "stride": 1}
 PUBLISHED = {"clips-audio": "vggish", "clips-text": "clip"}
+# The key of the first video's I3D features, from before a config could have several imports.
+RELEASED_KEY = "ecf9ac0ed070b777047610443edaaa746fd3c48461bb43f7091255cc9ac7832c"
 # Both score a clip with its I3D value minus ten times its sound.
 CLASS = """
 class Both:
@@ -80,7 +82,8 @@ def settings(clips=(RGB, AUDIO, TEXT), published=PUBLISHED, models=MODELS):
 def test_a_class_and_a_script_read_them_by_name(lab):
     lab.run(**settings([RGB], {}, []))
     plan = lab.run(**settings())
-    assert "clips" not in computed(plan)  # the first import has kept its keys
+    assert "clips" not in computed(plan)
+    assert open_run(plan.config).keys["clips"][0] == RELEASED_KEY
     assert [stage.label for stage in plan.stages.models] == ["both", "mine"]
 
     library = Library("store")

@@ -20,7 +20,7 @@ from features.exchange.export.trainers.jobs.run_library import require_planned_v
 from features.exchange.export.trainers.jobs.unlabelled_export import anonymous_name
 from features.exchange.export.trainers.score_order import SCORE_ORDER_NAME, write_score_order
 from features.extract.frames.recipe import DEFAULT_JPEG_QUALITY, FramesRecipe
-from features.extract.frames.stored import StoredFrames, encode_jpeg
+from features.extract.frames.stored import StoredFrames, encode_jpeg, iter_jpeg_files
 from features.pipeline.estimates.rows import SAMPLED_OTHER_VIDEOS, spread
 from features.pipeline.estimates.sizes import expected_frames, feature_bytes
 from features.pipeline.planning.run_loader import open_dataset
@@ -38,8 +38,8 @@ def frame_export(run: Run) -> SharedExport:
 
     def write(row: int, folder: Path) -> Written:
         with run.store.open("frames", run.keys["frames"][row]) as artifact:
-            frames = StoredFrames(artifact)
-            files = zip(image_names(len(frames)), frames._jpeg_files(DEFAULT_JPEG_QUALITY), strict=True)
+            names = image_names(len(artifact["frame_numbers"]))
+            files = zip(names, iter_jpeg_files(artifact, DEFAULT_JPEG_QUALITY), strict=True)
             return Written((), {}, write_small_files(folder, files))
 
     return SharedExport(run, ("frames",), "jpeg", write, partial(_estimate_bytes, run))
