@@ -18,7 +18,7 @@ from bench.layout_exports import write_labels, write_video
 from bench.support.machine import save
 
 MAX_RATIO = 1.2
-REPEATS = 3
+REPEATS = 5
 FILES = 3000
 FILES_PER_FOLDER = 40
 SEEDS = (1, 30)
