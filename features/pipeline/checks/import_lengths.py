@@ -34,6 +34,6 @@ def _describe_misfits(run: Run, name: str, recipe: ClipImportRecipe) -> Iterator
         except SourceError:  # the import reports a missing or unreadable file
             continue
         try:
-            recipe._frame_spans(file, int(run.videos.frames[row]), video.recording)
+            recipe._frame_spans(file, int(run.videos.frames[row]), video.recording, has_pixels=not video.recording)
         except SourceError as error:
             yield f"{video.id}: {error}"
