@@ -12,6 +12,7 @@ from features.extract.frames.recipe import FramesRecipe
 from features.models.base import ModelRecipe, Workload
 from features.pipeline.commands import calibration
 from features.pipeline.planning.inspection import inspect_run
+from features.pipeline.state.run_model import RunRecipe
 from features.recipe import Context
 from features.registry import find, names
 from tests.support.lab import Lab, write_video
@@ -37,7 +38,7 @@ def test_provenance_decides_an_ambiguous_crop_axis(tmp_path):
 
 def test_every_built_in_network_declares_its_cost():
     for recipe in (find("model", name) for name in names("model")):
-        if recipe.__module__.startswith("features.") and recipe.uses_gpu and not recipe._has_scores_by_name:
+        if recipe.__module__.startswith("features.") and recipe.uses_gpu and not issubclass(recipe, RunRecipe):
             assert recipe.estimated_training_seconds is not ModelRecipe.estimated_training_seconds, recipe
             assert recipe.estimated_scoring_seconds is not ModelRecipe.estimated_scoring_seconds, recipe
 
