@@ -27,7 +27,7 @@ NUMBER = re.compile(r"[-+]?\d+\.\d+")
 COLUMN, PAGE = 228, 467  # of a two-column article, in the points of a PDF
 FIGURE_WIDTHS = {
     **dict.fromkeys(["main/scores.pdf", "ablation/scores.pdf", "ablation/qualitative.pdf"], PAGE),
-    **dict.fromkeys(["ablation/roc.pdf", "ablation/grid-Ours_k.pdf", "ablation/scores/test_normal_1.pdf"], COLUMN),
+    **dict.fromkeys(["ablation/roc.pdf", "ablation/grid-Ours_k.pdf", "videos/scores/test_normal_1.pdf"], COLUMN),
 }
 # Optical flow differs a little between processors. The script then draws other cells, and another row may be best.
 TOLERANCE = 3.0  # points
@@ -36,9 +36,10 @@ VARIABLE = re.compile(r"\b[0-9a-f]{8}\b|\\textbf|\\textsuperscript\{.*?\}|[{}]")
 
 def test_the_page_shows_the_files_of_the_example():
     files = "".join(file.read_text(encoding="utf-8") for file in EXAMPLE.iterdir() if file.is_file())
-    assert [text in files for kind, text in BLOCKS if kind != "console"] == [True] * 3
+    assert [text in files for kind, text in BLOCKS if kind != "console"] == [True] * 5
     main, ablation = (yaml.safe_load((EXAMPLE / name).read_text()) for name in ("main.yaml", "ablation.yaml"))
     assert main | {"models": []} == ablation | {"models": []}
+    assert yaml.safe_load((EXAMPLE / "versions.yaml").read_text())["models"][0] == main["models"][0]
 
 
 def run_step(command, features):
@@ -83,11 +84,15 @@ def test_guide(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(shutil.copytree(EXAMPLE, tmp_path / "paper"))
     monkeypatch.delenv("FEATURES_PLAN", raising=False)
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
+    for role in ("AUTHOR", "COMMITTER"):
+        monkeypatch.setenv(f"GIT_{role}_NAME", "test")
+        monkeypatch.setenv(f"GIT_{role}_EMAIL", "test@example.org")
     features = commands(capsys)
     for command, *shown in map(str.splitlines, STEPS[2:]):
         assert_shows(shown, run_step(command, features))
     assert "Overfull" not in Path("paper.log").read_text(errors="replace")
 
+    run_step("features runs --config-file ablation.yaml --figures figures/videos --per-video", features)
     for figure, width in FIGURE_WIDTHS.items():
         box = re.search(rb"/MediaBox \[ 0 0 (\S+)", Path("figures", figure).read_bytes())
         assert float(box[1]) <= width, figure
