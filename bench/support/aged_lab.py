@@ -25,7 +25,6 @@ from features.store.commit import DAY
 from features.store.layout import SUFFIXES, ArtifactFile, object_path
 from features.store.lookup.selection import restrict_to_videos
 from features.store.manifest import Manifest, project_id
-from features.store.runs.moves import run_id
 from features.store.store import Store
 
 # Percent of the runs. This mix is an assumption.
@@ -210,7 +209,7 @@ class _Lab:
             case "sweep":
                 return self._generated(config, manifest, f"work/sweep-{number}/config.yaml", override)
             case "snakemake":
-                return replace(manifest, config=f"{manifest.config} models=[{{power: {power}}}]")
+                return replace(manifest, overrides=(f"models=[{{power: {power}}}]",))
             case "limit":
                 file = f"work/{config.stem}/config-limit.yaml"
                 return self._generated(config, _limited(manifest), file, f"limit={LIMIT}")
@@ -226,12 +225,12 @@ class _Lab:
         if is_kept:
             root.mkdir(parents=True)
         else:
-            config.lost_runs[run_id(manifest.name, manifest.origin)] = self._times[number]
+            config.lost_runs[manifest.name] = self._times[number]
         return manifest
 
     def _generated(self, config: _Config, manifest: Manifest, file: str, override: str) -> Manifest:
         _write_config(config.project, file, self._videos, str(Path(file).parent))
-        return replace(manifest, config=file, origin=f"{config.stem}.yaml {override}", origin_read="yes")
+        return replace(manifest, overrides=(override,), generated=file)
 
     def _copy(self, keys: Mapping[str, str], number: int) -> dict[str, str]:
         """Store artifacts under new keys, and return those by name."""

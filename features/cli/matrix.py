@@ -20,7 +20,8 @@ from features.cli.shared.running.execution import lock_work_folder
 from features.cli.shared.running.progress import show_progress
 from features.errors import ConfigError
 from features.installation import find_config_file
-from features.store.lookup.naming import config_name, work_folder_name
+from features.store.lookup.naming import config_name
+from features.store.runs.identity import work_folder_name
 from features.utils.process.system import usable_cores
 from features.utils.text.formatting import format_percent, printable
 

@@ -6,7 +6,7 @@ says if the config has been edited and now asks for another artifact.
 
 import argparse
 import os
-from dataclasses import asdict, replace
+from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -77,18 +77,18 @@ def _config_file(args: argparse.Namespace, manifest: Manifest) -> Path | None:
     """Return the file of a manifest's config if it ran in this folder, or else the selected one; None if absent."""
     is_here = manifest.project == project_id(Path.cwd())
     is_selected = args.config_file is not arguments.DEFAULT_CONFIG
-    file = Path(manifest.config or "") if is_here and not is_selected else args.config_file
+    file = Path(manifest.file_read) if is_here and not is_selected else args.config_file
     return file if os.path.isfile(file) else None  # noqa: PTH113  (a name with overrides may be too long for a path)
 
 
 def _inspect_config(args: argparse.Namespace, file: Path) -> "Run":
-    from features.config.files.origin import origin_of
     from features.pipeline.planning.inspection import inspect_run
+    from features.pipeline.planning.other_runs import name_run
 
     selected = argparse.Namespace(**{**vars(args), "config_file": file})
     config = configs.load_config_from_args(selected, store=[str(path) for path in stores.store_paths(args)])
     named = config_name([file], configs.parse_overrides(args.config))
-    return replace(inspect_run(config, named), origin=origin_of(named, config.work))
+    return name_run(inspect_run(config, named))
 
 
 def _format_comparison(comparison: RecipeComparison, note: str) -> str:

@@ -13,8 +13,7 @@ from features.config.defaults import DEFAULT_MODEL, read_marks, read_regions
 from features.config.expansion.only import list_models, model_labels
 from features.config.files.origin import TRIAL_STEM, generated_file, read_origin, replaceable_file, was_origin_read
 from features.config.schema import read_config_keys
-from features.store.lookup.naming import OVERRIDE_START
-from features.store.runs.names import parse_name
+from features.store.runs.identity import OVERRIDE_START, parse_name
 
 _DETECTORS = ([DEFAULT_MODEL], ["attributes"])  # the choices of `default_model`
 _REPEATED_KEY = re.compile(r"models|features(?!\.frames)")  # overrides of `frames` hold for one run

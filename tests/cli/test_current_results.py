@@ -118,9 +118,9 @@ def test_runs_with_overrides_are_found_by_their_config_file(run):
     assert listed("--config", FLIPPED) == flipped
     with features.open("store", config="c.yaml").read_named("v/distance", "scores") as scores:
         assert scores["scores"][:].min() > 0
-    # The generated file keeps its name, and means the latest run.
+    # The generated file means the run that it was last written for.
     (latest,) = json.loads(run("runs", "--json", "--config-file", "work/config.yaml"))
-    assert (latest["config"], latest["figures"]["micro_auc"]) == ("work/config.yaml", 0)
+    assert (latest["config"], latest["figures"]["micro_auc"]) == (f"c.yaml {FLIPPED}", 0)
 
     Path("copy.yaml").write_text(Path("work/config.yaml").read_text().replace("sign: -1", "sign: 2"))
     run("run", "--config-file", "copy.yaml")

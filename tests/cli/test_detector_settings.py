@@ -90,7 +90,7 @@ def test_another_file_never_writes_the_detectors(run, edit):
     run(f"run --config-file {TRIAL} --config models.late.factor=2")
     assert find_training_manifest(package.open("store"), "videos").config == str(DETECTOR)
     run("run --config-file mine.yaml --config device=cpu")
-    assert find_training_manifest(package.open("store"), "videos").origin == "mine.yaml"
+    assert find_training_manifest(package.open("store"), "videos").config == "mine.yaml"
     assert DETECTOR.read_text() == text
 
 

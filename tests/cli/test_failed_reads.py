@@ -9,7 +9,9 @@ import pytest
 from features.errors import Damaged, StoreError
 from features.store.garbage.active_runs import announce_run
 from features.store.inspection.damage import discard_damaged
+from features.store.manifest import manifest_name
 from features.store.parts import PART_KIND, PARTS
+from features.store.runs.identity import RunName
 from features.store.segments import SegmentFolder
 from features.store.store import Store
 from tests.support.faults import each_fault
@@ -47,7 +49,7 @@ def test_gc_keeps_what_a_manifest_lists(features, store, code):
 @CODES
 def test_gc_keeps_what_an_active_run_may_need(features, store, code):
     put(store, OTHER, Dis(), "e")
-    with announce_run(store.path, "config.yaml", "ped2", time.time()):
+    with announce_run(store.path, manifest_name(RunName("config.yaml"), "ped2"), time.time()):
         assert_gc_deletes_nothing(features, store, "leases", code)
 
 

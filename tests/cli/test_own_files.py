@@ -229,7 +229,7 @@ def test_a_trial_before_the_first_plain_run_does_not_persist(run):
     run("run videos --config models=idea.py:Late report=table")
     run("run videos --config report=table")
     run("gc --changed --days 0 --delete")
-    assert models(run) == ["unusual"]
+    assert models(run) == ["late", "unusual"] and "idea.py" not in Path("work/videos/config.yaml").read_text()
     assert "late" in run("runs --config models=idea.py:Late")
 
 

@@ -6,6 +6,8 @@ import pytest
 
 import features
 from features.cli import main
+from features.store.manifest import manifest_name
+from features.store.runs.identity import RunName
 from features.store.runs.times import record_run_time
 from tests.releases.samples import install_sample, release_samples
 from tests.support.commands import commands
@@ -28,7 +30,7 @@ def test_trial_with_other_labels_is_named_and_a_deleted_video_stays_away(sample,
 def test_export_takes_the_labels_of_the_named_run(sample, overrides, abnormal, has_run_again, tmp_path, monkeypatch):
     monkeypatch.chdir(install_sample(sample, tmp_path))
     if has_run_again:
-        record_run_time(tmp_path / "store", "config.yaml", "v")
+        record_run_time(tmp_path / "store", manifest_name(RunName("config.yaml"), "v"))
     assert main(["export", "scores", "--config-file", "config.yaml", "--out", "out", *overrides]) == 0
     labels = [line.split(",")[2] for line in (tmp_path / "out/eb_scores.csv").read_text().splitlines()[1:]]
     assert labels.count("1") == abnormal

@@ -225,7 +225,7 @@ def test_the_list_states_a_caveat_once(add, runs):
 
 TRIAL = "models.idea.k=2"
 # How `features run` and plain Snakemake record a run with --config.
-TRIAL_NAMES = [{"config": "work/config.yaml", "origin": f"c.yaml {TRIAL}"}, {"config": f"c.yaml {TRIAL}"}]
+TRIAL_NAMES = [{"config": "c.yaml", "overrides": (TRIAL,), "generated": file} for file in ("work/config.yaml", "")]
 FORMATS = ([], ["--json"], ["--csv"], ["--latex"], ["--latex", "--wide"])
 
 

@@ -19,7 +19,7 @@ from features.exchange.export.trainers.steps import ConfigOptions
 from features.pipeline.planning.run_loader import open_dataset
 from features.store.library import Library
 from features.store.manifest import Manifest
-from features.store.runs.names import name_of, selecting_options
+from features.store.runs.names import selecting_options
 from features.utils.text.quoting import quote_shell
 
 
@@ -40,7 +40,7 @@ def _export_options(args: argparse.Namespace, config: Config, library: Library) 
 
 def _run_options(args: argparse.Namespace, run: Manifest) -> list[str]:
     """Return the options that select a run, with those of this command that are no part of its name."""
-    name = str(name_of(run))
+    name = str(run.identity)
     others = [word for word in args.config if f" {full_key(word.partition('=')[0])}=" not in name]
     return [*lookup_options(argparse.Namespace(**{**vars(args), "config": others})), selecting_options(run)]
 

@@ -9,8 +9,8 @@ from features.cli.shared.arguments import DEFAULT_CONFIG
 from features.cli.shared.configs import parse_overrides
 from features.errors import ConfigError, NotStored
 from features.store.garbage.versions import StoredRun
-from features.store.lookup.naming import DATA_KEYS, RESULT_KEYS
-from features.store.runs.names import format_options, parse_name, run_name
+from features.store.runs.identity import DATA_KEYS, RESULT_KEYS, parse_name
+from features.store.runs.names import format_options, run_name
 
 
 class UnknownRun(NotStored):

@@ -12,9 +12,10 @@ from typing import Any, NamedTuple
 from features.errors import ConfigError, StoreError
 from features.registry import did_you_mean, names
 from features.store.library import Library
-from features.store.lookup.naming import DATA_KEYS, RESULT_KEYS
+from features.store.lookup.naming import filter_by_config
 from features.store.manifest import Manifest
-from features.store.runs.names import data_overrides, is_dataset_option, name_of
+from features.store.runs.identity import DATA_KEYS, RESULT_KEYS
+from features.store.runs.names import data_overrides, is_dataset_option
 
 # These need no look at the config's schema, which is slow to import and needs the extra `pipeline`.
 _READING_KEYS = (*RESULT_KEYS, *DATA_KEYS, "store", "format")
@@ -54,10 +55,8 @@ def unused_dataset_options(changes: Mapping[str, Any], library: Library) -> Iter
         return
 
     with suppress(StoreError):  # the command itself reports an unknown config
-        if library._config:
-            runs = [*library._named_manifests, *library._generated_manifests]
-        else:
-            runs = [*library._project_manifests, *library._earlier_with_origin]
+        selection = library.selection
+        runs = filter_by_config(selection.runs, selection.config) if selection.config else selection.runs
         for word in not_given_to(runs, options):
             yield UnusedOverride(word, "no selected run was given it; remove it, or first pass it to `features run`")
 
@@ -66,7 +65,7 @@ def not_given_to(runs: Iterable[Manifest], words: Iterable[str]) -> list[str]:
     """Return the overrides of the dataset that none of these runs had, in its file or on the command line."""
     given: set[str] = set()
     for run in runs:
-        given |= name_of(run).data | data_overrides({"dataset": run.asked.get("dataset")})
+        given |= run.identity.data | data_overrides({"dataset": run.asked.get("dataset")})
     known = set(map(_comparable, given))
     return [word for word in words if _comparable(word) not in known]
 

@@ -15,13 +15,12 @@ from features.cli.shared.overrides import not_given_to, unknown_keys
 from features.errors import ConfigError, NotStored, StoreError
 from features.store.garbage.versions import group_by_run
 from features.store.library import Library
-from features.store.lookup.naming import ALL_PROJECTS
+from features.store.lookup.naming import ALL_PROJECTS, has_exact_name
 from features.store.manifest import Manifest
 from features.store.retention.pins import Pin, holder_id
 from features.store.retention.roles import Role, role_of
-from features.store.runs.names import data_overrides, format_options, name_of, run_name, selecting_options
-from features.store.runs.own import without_runs
-from features.store.runs.trials import is_trial
+from features.store.runs.names import data_overrides, format_options, run_name, selecting_options
+from features.store.runs.trials import RelatedRuns
 from features.store.store import Store
 from features.utils.files.paths import expand_path
 from features.utils.text.layout import join_first
@@ -38,37 +37,37 @@ def select_pins(args: argparse.Namespace, store: Store, dataset: str, pins: Sequ
 
     # A pin may be of another project's results, whose config it then has.
     library = stores.select_names(args, store, ALL_PROJECTS)
-    library._load_manifests()
+    library.selection.load_manifests()
     projects = {each for pin in pins for each in (pin.manifest.project, holder_id(pin.manifest))}
     stored = _stored_runs(library, projects, dataset)
     pinned = [_pinned_run(pin, stored) for pin in pins]
     runs = [*stored, *pinned]
     if unused := _unused_data_overrides(changes, runs):
         raise _not_pinned(f"no run on {dataset!r} was given {join_first(unused)}", pinned)
-    if library._config is None:
+    if library.selection.config is None:
         if not data_overrides(changes):
             return list(pins)
         # Overrides of the data name a run of config.yaml, as in `gc`.
         library = Library(store, ALL_PROJECTS, run_name([args.config_file], changes))
 
     versions = _selected_versions(args, library, changes, _group_by_project(runs))
-    selected = [pin for pin, run in zip(pins, pinned, strict=True) if not without_runs([run], versions)]
+    selected = [pin for pin, run in zip(pins, pinned, strict=True) if any(run is each for each in versions)]
     if not selected:
-        raise _not_pinned(f"{str(library._config)!r} is not pinned on {dataset!r}", pinned)
+        raise _not_pinned(f"{str(library.selection.config)!r} is not pinned on {dataset!r}", pinned)
     return selected
 
 
 def _stored_runs(library: Library, projects: set[str], dataset: str) -> list[Manifest]:
     """Return the current and earlier versions of these projects' runs on a dataset."""
-    stored = (*library._last_written, *library._read_manifests(earlier=True))
+    stored = library.selection.versions
     return [run for run in stored if run.project in projects and dataset in run.datasets]
 
 
 def _pinned_run(pin: Pin, runs: Sequence[Manifest]) -> Manifest:
-    """Return the run of a pin. A pin in a store that the project only reads lacks the origin that names it."""
+    """Return the run of a pin. A pin in a store that the project only reads lacks the overrides."""
     if role_of(pin.name) is not Role.READER_PIN:
         return pin.manifest
-    versions = [run for run in runs if run.pin_name == pin.manifest.pin_name]
+    versions = [run for run in runs if (run.project, run.recipes) == (pin.manifest.project, pin.manifest.recipes)]
     return min(versions, key=lambda run: abs(run.time - pin.manifest.time), default=pin.manifest)
 
 
@@ -77,7 +76,7 @@ def _unused_data_overrides(changes: Mapping[str, Any], runs: Sequence[Manifest])
     words = data_overrides(changes)
     unused = not_given_to(runs, sorted(word for word in words if word.startswith("dataset")))
     for word in (word for word in words if word.startswith("root=")):
-        if not any(word in name_of(run).data or _may_have_read(run, changes["root"]) for run in runs):
+        if not any(word in run.identity.data or _may_have_read(run, changes["root"]) for run in runs):
             unused.append(word)
     return unused
 
@@ -109,8 +108,8 @@ def _selected_versions(
 
 def _exact_versions(args: argparse.Namespace, library: Library, runs: Sequence[Manifest]) -> list[Manifest]:
     """Return the versions of the run that `gc` would select in a project, if any. Raises NotStored for several runs."""
-    assert library._config
-    options = format_options(library._config, with_file=args.config_file is not DEFAULT_CONFIG)
+    assert library.selection.config
+    options = format_options(library.selection.config, with_file=args.config_file is not DEFAULT_CONFIG)
     numbered = {str(number): run for number, run in enumerate(runs)}
     matches = [run for run in group_by_run(numbered) if options in run.spellings]
     if len(matches) > 1:
@@ -124,20 +123,19 @@ def _implied_versions(library: Library, changes: Mapping[str, Any], runs: Sequen
 
     A reader would also accept a trial with further overrides, or a run on other data. Those keep their pins.
     """
-    # The default detector's name is that of the generated file, which a trial may have taken over.
-    if named := [run for run in runs if name_of(run) == library._config]:
-        return named
+    wanted = library.selection.config
+    assert wanted
+    related = RelatedRuns(runs)
 
     def is_implied(run: Manifest) -> bool:
-        if not library._has_exact_name(run) or _unused_data_overrides(changes, [run]):
+        if not has_exact_name(run, wanted) or _unused_data_overrides(changes, [run]):
             return False
-        assert library._config
-        return name_of(run).data <= library._config.data or not is_trial(run, runs)
+        return run.identity.data <= wanted.data or not related.with_fewer_overrides(run)
 
-    implied: list[Manifest] = []
+    implied = set()
     with suppress(StoreError):  # the config has no manifest left
-        implied = [run for run in library.roots if not without_runs([run], runs) and is_implied(run)]
-    return [*implied, *(run for run in runs if name_of(run) in map(name_of, implied))]
+        implied = {run.name for run in library.roots if is_implied(run)}
+    return [run for run in runs if run.name in implied]
 
 
 def _not_pinned(problem: str, pinned: Sequence[Manifest]) -> NotStored:

@@ -25,11 +25,7 @@ def export_heading(what: str, datasets: Collection[str], roots: Sequence[Manifes
         if has_result(manifest, what) and any(name in manifest.datasets for name in datasets)
     ]
     networks = join_choices(dict.fromkeys(name for manifest in used for name in _producers(manifest, what)))
-    names = (
-        with_limit(_as_typed(manifest.origin or manifest.config), manifest.asked)
-        for manifest in used
-        if manifest.config
-    )
+    names = (with_limit(_as_typed(str(manifest.identity)), manifest.asked) for manifest in used if manifest.config)
     runs = join_first(dict.fromkeys(names), separator="; ")
     subject = f"{what} ({networks})" if networks else what
     return f"exporting {subject} of {join_choices(datasets)}" + (f", from the run of {runs}" if runs else "")

@@ -13,7 +13,7 @@ from features.cli.shared.arguments import DEFAULT_CONFIG
 from features.cli.short_forms.export_heading import has_result
 from features.cli.short_forms.next_commands import skipped_folder_commands
 from features.cli.short_forms.requested_runs import dataset_of, open_project, open_requested
-from features.cli.short_forms.run_choice import Request, choose_run, displaced_runs
+from features.cli.short_forms.run_choice import Request, choose_run
 from features.config.data_digest import has_read_data_of
 from features.config.files.origin import read_origin
 from features.config.files.own_configs import own_config, own_project, planned_config
@@ -27,6 +27,7 @@ from features.store.library import Library
 from features.store.lookup.naming import FOLDER_DATASET, ambiguity_error
 from features.store.manifest import Manifest
 from features.store.runs.data import dataset_kind, dataset_options
+from features.store.runs.identity import parse_name
 from features.store.runs.names import data_overrides
 
 DEMO_DATASET = "plaza"
@@ -67,7 +68,7 @@ def select_videos(args: argparse.Namespace) -> Selection:
         if args.what == "scores":
             notes += drop_outdated_scores(library, [dataset])
         ids = [video for each, video in videos if each == dataset]
-        if args.videos and choose_run(args, library, _request(args, dataset, ids)):
+        if args.videos and choose_run(library, _request(args, dataset, ids)):
             of_other_runs = {(dataset, video) for video in {*ids} - {*library.videos(dataset)}}
             videos = [pair for pair in videos if pair not in of_other_runs or "/".join(pair) in names]
 
@@ -84,7 +85,7 @@ def _request(args: argparse.Namespace, dataset: str, videos: Sequence[str]) -> R
 
 def _missing_result_error(args: argparse.Namespace) -> ConfigError:
     _reject_hidden_result(args)
-    hint = open_project(args)._project_hint(partial(has_result, what=args.what)) if _has_store(args) else ""
+    hint = open_project(args).selection.project_hint(partial(has_result, what=args.what)) if _has_store(args) else ""
     if args.what == "frames" and not hint:
         return ConfigError(f"no run of this project has frames: {FRAMES_NOT_STORED}")
     return ConfigError(
@@ -95,14 +96,16 @@ def _missing_result_error(args: argparse.Namespace) -> ConfigError:
 
 def _reject_hidden_result(args: argparse.Namespace) -> None:
     """Raise ConfigError if a trial with `limit` has what the selected runs lack."""
-    if _has_store(args) and (hint := open_project(args)._trial_hint(partial(has_result, what=args.what))):
+    if _has_store(args) and (hint := open_project(args).selection.trial_hint(partial(has_result, what=args.what))):
         raise ConfigError(f"the run on all videos has no {args.what}{hint}")
 
 
 def without_new_videos(library: Library, videos: Sequence[SelectedVideo], what: str) -> list[SelectedVideo]:
     """Leave out, with a warning, the videos that came after the exported runs, unless they are what was asked for."""
     datasets = dict.fromkeys(video.dataset for video in videos if not video.is_named)
-    kept = {dataset: set(library.videos(dataset)) - library._videos_without(dataset, [what]) for dataset in datasets}
+    kept = {
+        dataset: set(library.videos(dataset)) - library.listings.videos_without(dataset, [what]) for dataset in datasets
+    }
     return [video for video in videos if video.is_named or video.id in kept[video.dataset]] or list(videos)
 
 
@@ -110,7 +113,7 @@ def training_videos(library: Library, videos: Sequence[SelectedVideo]) -> set[tu
     """Return the training and validation videos that the user has not named. A run need not score them."""
     splits = {}
     for dataset in {video.dataset for video in videos}:
-        listing = library._listings(dataset)[0]
+        listing = library.listings.of(dataset)[0]
         splits[dataset] = {video: row.split for video, row in listing.rows.items()}
     return {
         (video.dataset, video.id)
@@ -127,7 +130,7 @@ def _reject_moved_videos(library: Library, videos: Sequence[tuple[str, str]]) ->
         if source is None:  # the chosen run lacks it, which the export reports
             continue
         other = names.setdefault((dataset, source), video)
-        roots = library._current_manifests(dataset)
+        roots = library.listings.manifests(dataset)
         if not any(video in manifest.datasets[dataset] and other in manifest.datasets[dataset] for manifest in roots):
             raise ambiguity_error(f"the name of one video ({other}, {video})", roots)
 
@@ -136,7 +139,7 @@ def drop_outdated_scores(library: Library, datasets: Iterable[str]) -> list[str]
     """Leave out the scores from before a dataset changed, if it has current ones. Return a note on each such run."""
     notes = []
     for dataset in datasets:
-        scored = [each for each in library._listings(dataset) if has_result(each.stored, "scores")]
+        scored = [each for each in library.listings.of(dataset) if has_result(each.stored, "scores")]
         outdated = [each for each in scored if each.change]
         has_current = len(outdated) < len(scored)
         if has_current:
@@ -146,7 +149,7 @@ def drop_outdated_scores(library: Library, datasets: Iterable[str]) -> list[str]
             notes += [f"the scores may be outdated: {each.outdated_message(each.change)}" for each in changed]
         if scored:  # a config without models may have other frames
             kept = [each.stored for each in scored if not (has_current and each.change)]
-            library._take_results_from(
+            library.selection.take_results_from(
                 [manifest for manifest in library.roots if dataset not in manifest.datasets or manifest in kept]
             )
     return notes
@@ -223,15 +226,8 @@ def _latest_run(args: argparse.Namespace, name: str = "") -> Manifest | None:
     if not _has_store(args):
         return None
     library, names = _open_named(args, [name] if name else [])
-
-    def first_of(manifests: Iterable[Manifest]) -> Manifest | None:
-        runs = (manifest for manifest in manifests if _is_run(manifest) and (args.project or own_project(manifest)))
-        return next(
-            (manifest for manifest in runs if has_result(manifest, args.what) and {*names} <= {*manifest.datasets}),
-            None,
-        )
-
-    return first_of(library.roots) or first_of(displaced_runs(args, library))
+    runs = (run for run in library.roots if _is_run(run) and (args.project or own_project(run)))
+    return next((run for run in runs if has_result(run, args.what) and {*names} <= {*run.datasets}), None)
 
 
 def _has_store(args: argparse.Namespace) -> bool:
@@ -241,7 +237,7 @@ def _has_store(args: argparse.Namespace) -> bool:
 def _open_run(args: argparse.Namespace, run: Manifest) -> Library:
     """Open the library with the results of one run. A later run that the options allow decides the videos."""
     library = open_requested(args, list(run.datasets))
-    library._take_results_from([run])
+    library.selection.take_results_from([run])
     return library
 
 
@@ -261,7 +257,7 @@ def _config_of(args: argparse.Namespace, run: Manifest) -> Config:
     if own_project(run) == Path.cwd() and (planned := planned_config(run)):
         return planned.model_copy(update={"limit": run.asked.get("limit")})  # the plan may be a trial's
     raise ConfigError(
-        f"cannot list the videos of {', '.join(run.datasets)} from {run.config}; "
+        f"cannot list the videos of {', '.join(run.datasets)} from {run.file_read}; "
         "pass that run's --config-file and --config, or run it again"
     )
 
@@ -272,7 +268,9 @@ def _is_of_other_data(args: argparse.Namespace, file: Path, config: Config, run:
     if states_data or not run.data_digest or not is_generated_config(file):
         return False
     has_other_options = dataset_options(config.asked) != dataset_options(run.asked)
-    return (has_other_options or read_origin(file) != run.origin) and not has_read_data_of(run, config)
+    return (has_other_options or parse_name(read_origin(file)).overrides != run.overrides) and not has_read_data_of(
+        run, config
+    )
 
 
 def _config_of_videos(args: argparse.Namespace, dataset: str) -> Config:
@@ -290,14 +288,9 @@ def skipped_folder_notes(args: argparse.Namespace, library: Library) -> list[str
 
 def _is_short_form(run: Manifest) -> bool:
     """Return whether a run got its videos and features on the command line: `run VIDEOS --config clips=i3d`."""
-    return bool(run.place) and " features." in run.origin
+    return bool(run.place and run.generated) and any(word.startswith("features.") for word in run.overrides)
 
 
 def _is_run(manifest: Manifest) -> bool:
     """Return whether a manifest is that of a run, rather than of `features import` or `features.compute`."""
-    return bool(
-        manifest.frozen
-        and manifest.config
-        and len(manifest.datasets) == 1
-        and not manifest.config.endswith(": import}")
-    )
+    return bool(manifest.frozen and manifest.config and len(manifest.datasets) == 1 and not manifest.identity.is_import)

@@ -1,16 +1,12 @@
 """The run from which `view` and `export` take a named video, if the project's runs do not agree on one result."""
 
-import argparse
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 
-from features.cli.shared.arguments import DEFAULT_CONFIG
-from features.cli.shared.configs import parse_overrides
 from features.errors import NotStored, StoreError
 from features.store.layout import kind_of
 from features.store.library import Library
-from features.store.lookup.listings import Listing, find_listings
-from features.store.lookup.naming import DATA_KEYS, RESULT_KEYS
+from features.store.lookup.listings import Listing
 from features.store.manifest import Manifest
 from features.store.runs.times import run_time
 from features.store.runs.trials import is_limited
@@ -34,37 +30,31 @@ class Request:
     metadata: bool = False
 
 
-def choose_run(args: argparse.Namespace, library: Library, request: Request) -> Manifest | None:
+def choose_run(library: Library, request: Request) -> Manifest | None:
     """Narrow a library to the latest run with the result, and return that run.
 
     Returns None, and leaves the library alone, if its runs agree, belong to several projects, or lack the result.
     """
-    listings = library._listings(request.dataset)
+    listings = library.listings.of(request.dataset)
     if len({each.stored.project for each in listings}) > 1:
         return None
     latest = first_with_result(library, listings, request)
     if latest and not _disagree(library, latest, request):
         return None
 
-    displaced = [run for run in displaced_runs(args, library) if run.project == listings[0].stored.project]
-    candidates = [*listings, *find_listings(request.dataset, displaced, library._listing_runs)]
+    candidates = [
+        each
+        for each in library.listings.unchecked(request.dataset)
+        if each.stored.project == listings[0].stored.project
+    ]
     candidates.sort(key=lambda each: (is_limited(each.stored), -run_time(each.stored)))
     chosen = first_with_result(library, candidates, request)
     if chosen is None:
         return None
 
     of_other_datasets = [run for run in library.roots if request.dataset not in run.datasets]
-    library._take_results_from([chosen.stored, *of_other_datasets])
+    library.selection.take_results_from([chosen.stored, *of_other_datasets])
     return chosen.stored
-
-
-def displaced_runs(args: argparse.Namespace, library: Library) -> list[Manifest]:
-    """Return the runs whose generated config a later trial has taken; none if the options select the runs."""
-    stated = {key.partition(".")[0] for key in parse_overrides(args.config)}
-    if args.config_file is not DEFAULT_CONFIG or not stated.isdisjoint((*RESULT_KEYS, *DATA_KEYS)):
-        return []
-    current = {(run.name, run.time) for run in library._last_written}
-    return [run for run in library._all_runs if (run.name, run.time) not in current and not is_limited(run)]
 
 
 def first_with_result(library: Library, listings: Sequence[Listing], request: Request) -> Listing | None:
@@ -98,7 +88,7 @@ def _disagree(library: Library, latest: Listing, request: Request) -> bool:
         companions = {*map(kind_of, library.kinds(dataset))} - {*latest.stored.features.get(dataset, ())}
 
     digests: dict[tuple[str, str], str] = {}
-    for run in library._current_manifests(dataset):
+    for run in library.listings.manifests(dataset):
         for name, digest in _named_digests(run, request, [*request.results, *companions]):
             if digest and digests.setdefault(name, digest) != digest:
                 return True

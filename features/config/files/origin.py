@@ -17,7 +17,7 @@ GENERATED_MARK = (
 )
 TRIAL_STEM = "config-trial"
 _GENERATED_NAME = re.compile(rf"(config|config-limit|{TRIAL_STEM})({GENERATED_SUFFIX})*\.yaml")
-# A comment, not a key, so that earlier versions can run the file. The name follows as a JSON string.
+# The name of the run follows as a JSON string, so that Snakemake gives the same name to a run of the file.
 ORIGIN_PREFIX = "# Generated from: "
 # Followed by yes or no. `run VIDEOS --config clips=i3d` is named after the default file, but does not read it.
 FILE_READ_PREFIX = "# That file was read: "
@@ -27,7 +27,7 @@ CHECKSUM_PREFIX = "# Checksum: "
 def generated_file(work: Path, overrides: Container[str] = ()) -> Path:
     """Return the file that a command generates for these overrides.
 
-    One with `limit` has its own, and thus its own manifest: the full run may have needed a generated file too.
+    One with `limit` has its own, so that it leaves the default detector's settings alone.
     """
     return replaceable_file(work, "config-limit" if "limit" in overrides else "config")
 
@@ -84,12 +84,6 @@ def header_of_copy(file: Path) -> str:
     lines = file.read_text(encoding="utf-8", errors="replace").splitlines(keepends=True)
     header = "".join(takewhile(lambda line: line.startswith("#"), lines))
     return header if header.startswith(GENERATED_MARK) else ""
-
-
-def origin_of(named: str, work: Path) -> str:
-    """Return the origin of the config `named`; "" if it is not a generated one in `work`."""
-    file = find_generated_file(named, work)
-    return read_origin(file) if file else ""
 
 
 def read_origin(file: Path) -> str:

@@ -35,7 +35,7 @@ def own_project(manifest: Manifest) -> Path | None:
 
 def own_config(manifest: Manifest) -> Path | None:
     """Return a manifest's config file if it is in the user's project folder, or in one of its `CONFIG_FOLDERS`."""
-    project, name = own_project(manifest), PurePath(manifest.config or "")
+    project, name = own_project(manifest), PurePath(manifest.file_read)
     if project is None or leaves_folder(name) or (len(name.parts) > 1 and name.parts[0] not in CONFIG_FOLDERS):
         return None
     in_store = any(is_store_folder(project / folder) for folder in name.parents)
@@ -86,7 +86,7 @@ def planned_config(manifest: Manifest) -> Config | None:
 
 def configs_of_manifest(manifest: Manifest) -> Iterator[Config]:
     """Yield the configs that may list a manifest's videos: its config file, its plan's, and its own record."""
-    file = Path(manifest.path, manifest.config or "")
+    file = Path(manifest.path, manifest.file_read)
     with suppress(FeaturesError, OSError):
         if file.is_file():
             yield load_config(file)

@@ -8,13 +8,12 @@ from typing import Any
 
 from features.errors import ConfigError, StoreError
 from features.store.lookup.catalogue import Catalogue
-from features.store.lookup.naming import ALL_PROJECTS, is_name_of
+from features.store.lookup.naming import ALL_PROJECTS, is_file_of
 from features.store.manifest import Manifest
 from features.store.retention.trainings import is_training, model_keys
-from features.store.runs.index import RunIndex
-from features.store.runs.names import parse_name
+from features.store.runs.identity import parse_name
 from features.store.runs.times import latest_first
-from features.store.runs.trials import is_trial
+from features.store.runs.trials import RelatedRuns
 from features.user_code.references import is_reference
 from features.utils.text.quoting import quote_shell
 
@@ -62,25 +61,24 @@ def training_manifests(library: Catalogue, learned: str) -> list[Manifest]:
 
 def _is_provisional(library: Catalogue, run: Manifest) -> bool:
     """Return whether a run lacked the weights for one of its models. The others may be stored."""
-    return any(library._is_provisional(run, "model", [key]) for key in run.named["model"].values())
+    return any(library.selection.is_provisional(run, "model", [key]) for key in run.named["model"].values())
 
 
 def _current_trainings(library: Catalogue, learned: str) -> list[Manifest]:
-    return [_last_finished(library, root, learned) or root for root in _named(library, learned) if is_training(root)]
+    return [
+        library.selection.last_finished_training(root) or root for root in _named(library, learned) if is_training(root)
+    ]
 
 
 def _former_trainings(library: Catalogue, learned: str) -> list[Manifest]:
-    return list(filter(None, (_last_finished(library, root, learned) for root in _named(library, learned))))
-
-
-def _last_finished(library: Catalogue, run: Manifest, learned: str) -> Manifest | None:
-    """Return a run's last finished training. One that was named by its origin shares its file with other trials."""
-    return library._last_finished_training(run, same_origin=is_name_of(learned, run.origin, run))
+    return list(filter(None, (library.selection.last_finished_training(root) for root in _named(library, learned))))
 
 
 def _applies_models(library: Catalogue, learned: str) -> bool:
     """Return whether the name is that of one of the project's runs with `learned`, whose models then count."""
-    return library._project is not None and any(root.frozen.get("learned") for root in _named(library, learned))
+    return library.selection.project is not None and any(
+        root.frozen.get("learned") for root in _named(library, learned)
+    )
 
 
 def _named(library: Catalogue, learned: str) -> list[Manifest]:
@@ -99,23 +97,25 @@ def _runs_on_dataset(library: Catalogue, learned: str) -> list[Manifest]:
 
 def runs_of_config(library: Catalogue, learned: str) -> list[Manifest]:
     """Return the runs that `learned` selects as a config, like --config-file, but without trials on other datasets."""
-    if all(manifest.config != learned for manifest in library.roots) and _runs_on_dataset(library, learned):
+    if all(str(manifest.identity) != learned for manifest in library.roots) and _runs_on_dataset(library, learned):
         return []
-    selected = Catalogue(library.store, library._project or ALL_PROJECTS, learned)
+    selected = Catalogue(library.store, library.selection.project or ALL_PROJECTS, learned)
     try:
         runs = [run for run in selected.roots if run.config is not None]
     except StoreError:  # no such config
         return []
     # `run VIDEOS --config clips=i3d` is only named after config.yaml.
-    runs = [run for run in runs if run.origin_read != "no" or selected._has_exact_name(run)]
-    index = RunIndex(runs)
-    return [run for run in runs if not is_trial(run, index.rivals(run))]
+    if not (typed := parse_name(learned)).results:
+        runs = [run for run in runs if not run.videos or run.config != typed.file]
+    related = RelatedRuns(runs)
+    return [run for run in runs if not related.with_fewer_overrides(run)]
 
 
 def chosen_config(library: Catalogue, learned: str, training: Manifest) -> str:
     """Name the config of a training if `learned` could have meant another run; otherwise return ""."""
-    if is_name_of(learned, training.origin, training):
-        is_chosen = not is_name_of(learned, training.origin, training, exact=True)
+    typed = parse_name(learned)
+    if training.overrides and is_file_of(typed.file, training.config, training):
+        is_chosen = typed.overrides != training.overrides
     else:
         is_chosen = len(training_manifests(library, learned)) > 1
     return config_from_here(training) if is_chosen else ""
@@ -123,19 +123,18 @@ def chosen_config(library: Catalogue, learned: str, training: Manifest) -> str:
 
 def config_from_here(manifest: Manifest) -> str:
     """Return the name of a manifest's run, with a path that works in the current folder; "" if it has none."""
-    name = manifest.config if manifest.origin_read == "no" else manifest.origin or manifest.config
+    name = manifest.generated if manifest.videos else str(manifest.identity)
     if not name or os.path.isabs(name):  # noqa: PTH117 - overrides may follow the path
         return name or ""
     project = os.path.relpath(manifest.path or os.curdir)
     return name if project == os.curdir else f"{project}/{name}"
 
 
-def current_version(library: Catalogue, training: Manifest, learned: str) -> Manifest:
-    """Return the manifest of the last run of a training's config, which may be the training itself."""
-    if is_name_of(learned, training.origin, training):  # its generated file may hold another trial by now
-        runs = runs_of_config(Catalogue(library.store, training.project), learned)
-        return next((run for run in runs if (run.name, run.origin) == (training.name, training.origin)), training)
-    return library._read_manifest(training.name) if training.name in library._store_by_manifest else training
+def current_version(library: Catalogue, training: Manifest) -> Manifest:
+    """Return the current manifest of a training's run, which may be the training itself."""
+    is_selected = library.selection.project in (None, training.project)
+    runs = (library if is_selected else Catalogue(library.store, training.project)).selection.runs
+    return next((run for run in runs if run.name == training.name), training)
 
 
 def with_all_projects(library: Catalogue) -> Catalogue:

@@ -14,7 +14,8 @@ from features.extract.pretrained.weights import allow_missing_weights
 from features.recipe import Context
 from features.registry import find
 from features.store.lookup.catalogue import Catalogue
-from features.store.runs.names import parse_name, with_limit
+from features.store.runs.identity import parse_name
+from features.store.runs.names import with_limit
 from features.store.runs.trials import is_limited
 from features.user_code.references import entry_label
 

@@ -96,7 +96,7 @@ class SourceColumns:
 
     def _stored_run(self, dataset: str, video: str, kind: str) -> StoredRun:
         """Read the manifest that supplies this kind. The project's other configs may sample other frames."""
-        for listing in self._library._listings(dataset):
+        for listing in self._library.listings.of(dataset):
             row = listing.rows_by_content.get(video)
             has_video = row is not None if kind == "scores" else listing.manifest.key(listing.dataset, video, kind)
             if has_video and listing.supplies(kind):

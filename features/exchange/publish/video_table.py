@@ -59,7 +59,7 @@ def video_rows(
     """
     roots = library.roots if roots is None else roots
     for dataset, by_feature in _without_aliases(library, _group_artifacts(roots, files)).items():
-        if outdated := next((each for each in library._listings(dataset) if each.change), None):
+        if outdated := next((each for each in library.listings.of(dataset) if each.change), None):
             raise StoreError(outdated.outdated_message(outdated.change))  # it may name videos that were withdrawn
         for video in library.dataset(dataset).videos:
             names = [name for name in by_feature if any(manifest.key(dataset, video.id, name) for manifest in roots)]

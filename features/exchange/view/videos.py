@@ -22,7 +22,6 @@ from features.report.media.predictions import VideoInfo, VideoPredictions, custo
 from features.store.artifact import Artifact
 from features.store.layout import kind_of
 from features.store.library import Library
-from features.store.runs.trials import without_superseded
 from features.video.index import VideoIndex
 from features.video.raw_streams.readings import reading_with_digest
 from features.video.sampling import Sampling
@@ -76,7 +75,7 @@ def open_video(
     """
     model = (scores or "")[len(dataset) + 1 :]
     scores_key = library.named_key(scores, "scores") if scores else None
-    roots = library._current_manifests(dataset)
+    roots = library.listings.manifests(dataset)
     manifests = [manifest for manifest in roots if (scores, scores_key) in manifest.named.get("scores", {}).items()]
     own = manifests[0].features.get(dataset, {}) if manifests else {}
     kinds = dict.fromkeys(map(kind_of, [*own, *library.kinds(dataset)]))
@@ -139,7 +138,7 @@ def select_scores(library: Library, dataset: str, video: str, model: str | None)
 
 def _score_names(library: Library, dataset: str) -> list[str]:
     """Return the names of a dataset's scores, newest config first, and in config order within each."""
-    runs = without_superseded(library.roots)
+    runs = library.selection.deciding
     names = dict.fromkeys(name for manifest in runs for name in manifest.named.get("scores", ()))
     return [name for name in names if name.startswith(f"{dataset}/")]
 

@@ -10,6 +10,7 @@ from features.pipeline.state.manifest import recipes_digest
 from features.pipeline.state.run import Run
 from features.store.digest import digest
 from features.store.library import Library
+from features.store.lookup.manifest_cache import read_current
 from features.store.manifest import Manifest, new_manifest
 from features.store.retention.kept import keep_replaced
 
@@ -28,7 +29,7 @@ def add_to_manifest(run: Run) -> None:
 
     def current() -> Manifest:
         """Read the stored manifest, or return the empty one if there is none."""
-        return store.read_manifest(empty.name) if empty.name in store.strict_manifest_names() else empty
+        return read_current(store, empty.name) or empty
 
     def is_listed(manifest: Manifest) -> bool:
         """Return whether the manifest already lists all of this video's feature keys."""

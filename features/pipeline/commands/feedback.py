@@ -26,10 +26,11 @@ from features.pipeline.state.manifest import recipes_digest, replace_manifest
 from features.store.artifact import Artifact
 from features.store.digest import artifact_key
 from features.store.library import Library
-from features.store.lookup.naming import is_name_of
+from features.store.lookup.manifest_cache import read_current
+from features.store.lookup.naming import is_file_of
 from features.store.manifest import Manifest
-from features.store.retention.kept import keep_copy, write_replaced
-from features.store.runs.names import name_of
+from features.store.retention.kept import write_replaced
+from features.store.runs.identity import parse_name
 from features.store.sharing.remote import RemoteStore
 from features.store.store import Store
 from features.utils.text.quoting import quote_shell
@@ -78,10 +79,10 @@ class FeedbackModel:
     def file(self) -> Path:
         """The path of its config file: the one that `name` gives, even if the run used a generated copy."""
         # The next trial overwrites a trial's generated file, and would erase marks in it.
-        is_trial = self.root.origin_read == "yes" and Path(str(self.root.config)).name.startswith(TRIAL_STEM)
-        if is_trial or (self.root.origin_read != "no" and is_name_of(self.name, self.root.origin, self.root)):
-            return Path(self.root.path, name_of(self.root).file)
-        return Path(self.root.path, str(self.root.config))
+        run = self.root
+        is_trial = Path(run.generated).name.startswith(TRIAL_STEM)
+        is_named = is_file_of(parse_name(self.name).file, run.config, run)
+        return Path(run.path, run.identity.file if (is_trial or is_named) and not run.videos else run.file_read)
 
 
 def feedback_model(library: Library, name: str) -> FeedbackModel:
@@ -136,10 +137,8 @@ def apply_marks(store: Store, learned: FeedbackModel, marks: Sequence[Mark]) -> 
 
 def _store_updated_manifest(store: Store, training: Manifest, updated: Manifest) -> None:
     """Replace a training's manifest. That of a later, unfinished run stays current, since it protects its features."""
-    latest = store.read_manifest(training.name) if training.name in store.manifest_names() else training
-    if latest.named != training.named and latest.origin != training.origin:  # a trial now has the generated file
-        keep_copy(store, updated.earlier_name, updated)
-    elif latest.named != training.named:
+    latest = read_current(store, training.name) or training
+    if latest.named != training.named:
         write_replaced(store, updated)
     else:
         replace_manifest(store, training, updated)

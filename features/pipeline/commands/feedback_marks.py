@@ -44,7 +44,7 @@ def mark_from_video(library: Library, video: str, seconds: float, name: str | No
         # Trials and other runs on these videos may have other frames, features and scores.
         scored = replace(scored, root=learned.root)
         library = Library(library.store, learned.root.project)
-        library._take_results_from([learned.root])
+        library.selection.take_results_from([learned.root])
 
     facts, _ = open_scored_features(library, scored, learned.label)
     span = find_alarm_span(library, scored, learned.label, facts, seconds)

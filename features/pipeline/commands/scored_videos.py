@@ -49,7 +49,7 @@ class AlarmSpan:
 def training_datasets(library: Library) -> dict[str, str]:
     """Return model key -> the dataset that it was trained on."""
     datasets: dict[str, str] = {}
-    finished = filter(None, map(library._last_finished_training, library.roots))
+    finished = filter(None, map(library.selection.last_finished_training, library.roots))
     for manifest in [*library.earlier_roots, *finished, *library.roots]:
         if not manifest.frozen.get("learned"):
             datasets |= _model_datasets(manifest)

@@ -72,7 +72,7 @@ def _candidate_configs(library: Library, manifest: Manifest, dataset: str) -> It
 
     # A manifest does not record a benchmark's `root`, but another config of the project may name it.
     for other in Library(library.store, ALL_PROJECTS).roots:
-        is_sibling = other.project == manifest.project and other.config != manifest.config
+        is_sibling = other.project == manifest.project and other.name != manifest.name
         if is_sibling and other.datasets.get(dataset) == manifest.datasets[dataset]:
             yield from ((config, other) for config in configs_of_manifest(other))
 

@@ -51,14 +51,14 @@ def stored_inputs(
     dataset = library.called(dataset)
     reader = _reader(library, dataset, model, supervision, labelled=split == "train")
     manifest = reader.manifest
-    listing = next(each for each in library._listings(dataset) if each.manifest is manifest)
+    listing = next(each for each in library.listings.of(dataset) if each.manifest is manifest)
     metadata = listing.metadata()
-    library._warn_of_omission(listing)
+    library.listings.warn_of_omission(listing)
     videos = _training_videos(metadata.videos, reader) if split == "train" else metadata.split("test")
     if split == VALIDATION:
         videos = _validation_videos(metadata.split(VALIDATION), videos, manifest, dataset, model)
     names = reader.reads or {name: name for name in manifest.features[dataset] if name == kind_of(name)}
-    library._require_own_run([manifest])
+    library.selection.require_own_run([manifest])
     store = with_absolute_paths(library.store, Path.cwd()) if isinstance(library.store, Store) else library.store
     inputs = [
         _open_video(store, manifest, dataset, video, split, names)
@@ -157,12 +157,12 @@ def _without_provisional(library: Catalogue, dataset: str) -> list[Manifest]:
 
     def is_final(run: Manifest) -> bool:
         columns = run.features[dataset].items()
-        return not any(library._is_provisional(run, name, keys.values()) for name, keys in columns)
+        return not any(library.selection.is_provisional(run, name, keys.values()) for name, keys in columns)
 
     def settings(run: Manifest) -> tuple[Any, ...]:
         return run.asked, *run.frozen.get("models", ())
 
-    runs = library._current_manifests(dataset)
+    runs = library.listings.manifests(dataset)
     final = [settings(run) for run in runs if is_final(run)]
     return [run for run in runs if is_final(run) or settings(run) not in final]
 

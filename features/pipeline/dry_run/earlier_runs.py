@@ -1,24 +1,22 @@
 """The earlier runs that a feature or model is compared with: this config's last one, or the nearest stored variant."""
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cache, cached_property
 from itertools import islice
 from pathlib import Path
 from typing import Any
 
-from features.config.files.origin import generated_file
 from features.config.stages import ModelStage
 from features.pipeline.dry_run.settings import Difference, feature_differences, model_comparison, model_differences
 from features.pipeline.dry_run.videos import VideoChanges
-from features.pipeline.state.manifest import stored_manifest
+from features.pipeline.state.manifest import runs_of_same_file, stored_manifest
 from features.pipeline.state.run import Run
 from features.store.layout import kind_of
-from features.store.lookup.naming import config_name
 from features.store.lookup.omitted_defaults import is_recipe
 from features.store.manifest import Manifest, project_id
 from features.store.retention.roles import Role, role_of
-from features.store.runs.names import name_of, parse_name, with_limit
+from features.store.runs.names import with_limit
 from features.store.runs.trials import is_limited
 
 # Another config counts as having stored a feature if one of this many of its artifacts exists.
@@ -90,7 +88,7 @@ class EarlierRun:
     def title(self) -> str:
         """The config's name, with its owner and folder if it belongs to another project."""
         manifest = self.manifest
-        name = with_limit(manifest.origin or manifest.config or "a config", manifest.asked)
+        name = with_limit(str(manifest.identity) or "a config", manifest.asked)
         is_here = manifest.project == project_id(Path.cwd())
         return name if is_here else f"{name} of the user {manifest.owner} in {manifest.path}"
 
@@ -189,25 +187,13 @@ class Baselines:
 
 
 def last_manifest(run: Run) -> Manifest | None:
-    """Return the manifest of a config's last run, whether Snakemake ran it or a command generated a file from it.
-
-    All overrides of a work folder share one generated file, so its last run may have had other ones.
-    """
-    asked = run.origin or run.named
-    matching, same_file = [], []
-    for manifest in _manifests_named(run):
-        if asked in (manifest.origin, manifest.config):
-            matching.append(manifest)
-        elif manifest.config == run.named or name_of(manifest).config == parse_name(asked).config:
-            same_file.append(manifest)
-    return max(matching or same_file, key=lambda manifest: manifest.time, default=None)
-
-
-def _manifests_named(run: Run) -> Iterator[Manifest]:
-    generated = config_name([generated_file(run.config.work)], {})
-    for name in dict.fromkeys([run.named, parse_name(run.origin or run.named).config, generated]):
-        if manifest := stored_manifest(replace(run, named=name)):
-            yield manifest
+    """Return the manifest of a run's last version. A new trial is compared with the latest run of its config."""
+    if stored := stored_manifest(run):
+        return stored
+    related = [each for each in runs_of_same_file(run, run.store) if run.called in each.datasets]
+    return next(
+        (each for each in related if run.identity.config == each.identity.config or each.generated == run.named), None
+    )
 
 
 def _nearest(candidates: Iterable[Baseline], is_stored: Callable[[Baseline], bool]) -> Baseline | None:

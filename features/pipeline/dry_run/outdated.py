@@ -15,7 +15,7 @@ def outdated_note(run: Run, manifest: Manifest, kind: str, key: str) -> str:
     if not requested or key in requested.values():
         return ""
     name, other = next(iter(requested.items()))
-    config = run.origin or run.named
+    config = str(run.identity)
     if not other:
         note = f"{config} may now ask for another artifact, since files are not indexed yet"
     else:

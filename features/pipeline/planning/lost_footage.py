@@ -12,7 +12,7 @@ from features.pipeline.state.manifest import runs_of_same_file
 from features.pipeline.state.run import Run
 from features.pipeline.state.training.validation_videos import listed_with_validation
 from features.store.manifest import Manifest
-from features.store.runs import trials
+from features.store.runs.moves import without_replaced
 
 
 def is_sample_of_lost_folder(run: Run) -> bool:
@@ -30,7 +30,7 @@ def is_sample_of_lost_folder(run: Run) -> bool:
 def _standing_runs(run: Run) -> list[Manifest]:
     """Return the config's runs in all stores, with any overrides, since they all write to its work folder."""
     stores = (run.store, *run.store.others)
-    return [each for store in stores for each in trials.latest_versions(runs_of_same_file(run, store))]
+    return [each for store in stores for each in without_replaced(runs_of_same_file(run, store))]
 
 
 def _shares_name_or_video(earlier: Manifest, run: Run) -> bool:

@@ -13,8 +13,7 @@ from features.pipeline.state.run import Run
 from features.store.manifest import Manifest
 from features.store.runs import trials
 from features.store.runs.data import dataset_kind, dataset_options
-from features.store.runs.moves import records_replacement
-from features.store.runs.names import RunName, name_of, parse_name
+from features.store.runs.moves import records_replacement, without_replaced
 from features.utils.text.formatting import format_count
 from features.utils.text.layout import join_first
 from features.utils.text.quoting import quote_shell
@@ -27,7 +26,7 @@ def runs_on_lost_folders(run: Run) -> list[Manifest]:
 
     replaced: list[Manifest] = []
     moved_data = set()
-    for earlier in _runs_of_same_command(run):
+    for earlier in _runs_of_same_command(run, all_spellings=True):
         # An older version with more videos would otherwise come back once the latest is replaced.
         is_older_version = bool(earlier.data_digest) and earlier.data_digest in moved_data
         if is_older_version or _has_moved(earlier, run):
@@ -40,16 +39,16 @@ def folder_notices(run: Run) -> list[str]:
     """Say what becomes of the config's runs on other folders. Repeating the command does not repeat it."""
     if run.config.find_root() is None or _is_on_usual_folder(run):
         return []
-    standing = trials.latest_versions(_runs_of_same_command(run))
+    standing = without_replaced(_runs_of_same_command(run))
     return [*_replacement_notices(standing, run), *_retention_notices(standing, run)]
 
 
 def _is_on_usual_folder(run: Run) -> bool:
     """Return whether a file runs where it last did, and replaces nothing. Its plan then reads no other manifest."""
-    if _name(run).root or run.replaces:
+    if run.identity.root or run.replaces:
         return False
     former = stored_manifest(run)
-    return former is not None and name_of(former) == _name(run) and has_read_data_of(former, run.config)
+    return former is not None and has_read_data_of(former, run.config)
 
 
 def _replacement_notices(standing: list[Manifest], run: Run) -> list[str]:
@@ -74,9 +73,9 @@ def _retention_notices(standing: list[Manifest], run: Run) -> list[str]:
 
     notices = []
     if displaced:
-        folder = name_of(displaced).root
+        folder = displaced.identity.root
         notices.append(
-            f"this config now means the videos in {_name(run).root}; those in {folder} keep their results, "
+            f"this config now means the videos in {run.identity.root}; those in {folder} keep their results, "
             f"which --config {quote_shell(f'root={folder}')} selects"
         )
     if lost and lost is not displaced:
@@ -89,11 +88,11 @@ def _retention_notices(standing: list[Manifest], run: Run) -> list[str]:
 
 def _displaced_run(standing: list[Manifest], run: Run) -> Manifest | None:
     """Return the run that the config's name has meant so far, if both it and this run override `root`."""
-    root = _name(run).root
+    root = run.identity.root
     own = next(iter(trials.own_runs([each for each in standing if run.called in each.datasets])), None)
     if not root or own is None or has_read_data_of(own, run.config) or _has_moved(own, run):
         return None
-    return None if name_of(own).root in ("", root) else own
+    return None if own.identity.root in ("", root) else own
 
 
 def _stays_without_folder(earlier: Manifest, run: Run) -> bool:
@@ -106,14 +105,10 @@ def _has_moved(earlier: Manifest, run: Run) -> bool:
     return _may_be_same_dataset(earlier, run) and _is_folder_gone(earlier, run) and not is_sample_of(run, earlier)
 
 
-def _name(run: Run) -> RunName:
-    return parse_name(run.origin or run.named)
-
-
-def _runs_of_same_command(run: Run) -> list[Manifest]:
+def _runs_of_same_command(run: Run, all_spellings: bool = False) -> list[Manifest]:
     """Read the project's manifests that have a run's config and overrides, apart from `root`. The latest is first."""
-    wanted = _name(run).without_root
-    return [each for each in runs_of_same_file(run, run.store) if name_of(each).without_root == wanted]
+    wanted = run.identity.without_root
+    return [each for each in runs_of_same_file(run, run.store, all_spellings) if each.identity.without_root == wanted]
 
 
 def _may_be_same_dataset(earlier: Manifest, run: Run) -> bool:
@@ -150,7 +145,7 @@ def folder_of(earlier: Manifest, run: Run) -> str:
 def _root_in_file(run: Run) -> str:
     """Return the `root` in the config file of a run; "" if it has none, or cannot be read."""
     with suppress(ConfigError):
-        keys = read_config_keys(Path(_name(run).file))
+        keys = read_config_keys(Path(run.identity.file))
         return str(expand_paths({"root": keys.get("root")})["root"] or "")
     return ""
 

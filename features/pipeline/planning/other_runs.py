@@ -3,60 +3,67 @@
 import logging
 import time
 from dataclasses import replace
+from pathlib import Path
 
-from features.config.files.origin import origin_of
+from features.config.files.origin import find_generated_file, read_origin, was_origin_read
+from features.config.schema import Config
 from features.errors import StoreError
 from features.pipeline.planning.moved_folders import runs_on_lost_folders
-from features.pipeline.state.manifest import build_manifest, stored_manifest
+from features.pipeline.state.manifest import build_manifest, runs_of_same_file, stored_manifest
 from features.pipeline.state.run import Run
 from features.store.lookup.listings import find_listings
-from features.store.manifest import Manifest, manifest_name, project_of
-from features.store.retention.roles import Role, role_of
+from features.store.manifest import Manifest, is_pin, project_of
 from features.store.runs import trials
-from features.store.runs.data import has_same_settings
-from features.store.runs.moves import has_replaced, run_id
-from features.store.runs.names import RunName, name_of, parse_name
-from features.store.runs.times import record_run_time, run_time, with_run_time
+from features.store.runs.identity import RunName, parse_name, with_dataset_options
+from features.store.runs.moves import has_replaced
+from features.store.runs.times import record_run_time, run_time
+from features.store.runs.versions import candidate_files
+from features.utils.files.local_paths import relative_if_inside
 
 
 def with_manifest_name(run: Run) -> Run:
-    """Set a run's `origin`, and which runs it replaces. Snakemake's overrides of the data stay in a trial's `named`."""
-    typed = parse_name(run.named)
-    run = replace(run, named=typed.config, origin=origin_of(typed.config, run.config.work))
-    if typed.data:
-        generated_from = parse_name(run.origin or run.named)
-        run = replace(run, origin=str(RunName(generated_from.config, generated_from.data | typed.data)))
-
-    replaced = runs_on_lost_folders(run)
-    if typed.data:
-        run = _beside_own_run(run, typed, replaced)
-        if former_trial := stored_manifest(replace(run, named=str(typed))):
-            replaced.append(with_run_time(former_trial, run.store.path))  # unless this run is that trial again
-    return replace(run, replaces=_record_of(run, replaced))
-
-
-def _beside_own_run(run: Run, typed: RunName, replaced: list[Manifest]) -> Run:
-    """Give a run a manifest of its own, if it would otherwise overwrite that of a run with fewer overrides."""
+    """Name a run, and record the runs on moved folders that it replaces, beside those that it has replaced before."""
+    run = _without_idle_overrides(name_run(run))
     former = stored_manifest(run)
-    if former is None or former in replaced or not name_of(former).data < parse_name(run.origin).data:
+    replaces = dict(former.replaces) if former else {}
+    for manifest in runs_on_lost_folders(run):
+        if manifest.name != run.manifest_name:  # that is an earlier version anyway
+            for name in filter(None, (manifest.name, manifest.former_id)):
+                replaces[name] = max(replaces.get(name, 0.0), run_time(manifest))
+    return replace(run, replaces=replaces)
+
+
+def _without_idle_overrides(run: Run) -> Run:
+    """Give a run the name of one with fewer overrides of the data, if the others change nothing."""
+    name = run.identity
+    fewer = [each for each in runs_of_same_file(run, run.store) if each.identity.data < name.data] if name.data else []
+    if not fewer:
         return run
-    manifest = build_manifest(run, "")
-    if not former.data_digest and has_same_settings(manifest, former):
-        return run  # before 0.8.0, overrides were not recorded, so it may have had the same
-    if trials.is_trial(manifest, [former]):
-        return replace(run, named=str(typed))
-    return replace(run, origin=former.origin) if former.data_digest else run  # the overrides change nothing
+    return replace(run, origin=trials.RelatedRuns(fewer).effective_name(build_manifest(run, "")))
 
 
-def _record_of(run: Run, replaced: list[Manifest]) -> dict[str, float]:
-    """Compute `Manifest.replaces`. It keeps the entries of the manifest that it overwrites."""
-    former = stored_manifest(run)
-    record = dict(former.replaces) if former else {}
-    for manifest in replaced:
-        name = run_id(manifest.name, manifest.origin)
-        record[name] = max(record.get(name, 0.0), run_time(manifest))
-    record.pop(run_id(manifest_name(run.named, run.called), run.origin), None)  # its own earlier versions
-    return record
+def name_run(run: Run, origin: str | None = None, has_read_file: bool = True) -> Run:
+    """Set a run's `origin` to its `name_of_run`."""
+    return replace(run, origin=name_of_run(run.named, run.config, run.called, origin, has_read_file))
+
+
+def name_of_run(
+    named: str, config: Config, dataset: str, origin: str | None = None, has_read_file: bool = True
+) -> RunName:
+    """Name the run of the file and overrides that Snakemake gets.
+
+    A generated file states those of its command. Pass them as `origin` if that file is not written yet.
+    """
+    typed = parse_name(named)
+    if origin is None and (generated := find_generated_file(typed.config, config.work)):
+        origin = read_origin(generated)
+        has_read_file = was_origin_read(generated) != "no"
+
+    name = parse_name(origin) if origin else typed
+    name = name._replace(data=name.data | typed.data)
+    if origin and not has_read_file:
+        name = name._replace(videos=relative_if_inside(Path.cwd(), config.own_folder or Path.cwd()))
+    return with_dataset_options(name, [dataset], config.asked)
 
 
 def record_unchanged_run(run: Run) -> None:
@@ -64,11 +71,11 @@ def record_unchanged_run(run: Run) -> None:
 
     A copy of the store lacks the project's record. So the manifest gets the time too, if another would overrule it.
     """
-    record_run_time(run.config.store[0], run.named, run.called)
-    own_name = manifest_name(run.named, run.called)
-    of_project = (name for name in run.store.manifest_names() if project_of(name) == project_of(own_name))
-    names = [name for name in of_project if name != own_name and role_of(name) is Role.CURRENT]
-    others = [each for each in run.manifests.read_all(run.store, names) if run.called in each.datasets]
+    own_name = run.manifest_name
+    record_run_time(run.config.store[0], own_name)
+    names = (name for name in run.store.manifest_names() if project_of(name) == project_of(own_name))
+    stored = run.manifests.read_all(run.store, (name for name in candidate_files(names) if not is_pin(name)))
+    others = [each for each in stored if run.called in each.datasets and each.name != own_name]
     manifest = stored_manifest(run) if others else None
     try:
         if manifest and _is_overruled(manifest, others, run.called):
@@ -78,10 +85,9 @@ def record_unchanged_run(run: Run) -> None:
 
 
 def _is_overruled(manifest: Manifest, others: list[Manifest], dataset: str) -> bool:
-    """Return whether a manifest that was written later has other videos or labels, is a trial, or follows an edit."""
+    """Return whether a manifest that was written later has other videos or labels, or is of the same config."""
     (listing,) = find_listings(dataset, [manifest], others)
-    versions = (other for other in others if other.time > manifest.time and name_of(other) == name_of(manifest))
-    is_replaced = any(other.named != manifest.named or other.features != manifest.features for other in versions)
-    has_later_trial = any(other.time > manifest.time and trials.is_trial(other, [manifest]) for other in others)
+    source = trials.source_and_dataset(manifest)
+    has_later_trial = any(other.time > manifest.time and trials.source_and_dataset(other) == source for other in others)
     was_gone = any(has_replaced(other, manifest) for other in others)
-    return is_replaced or has_later_trial or was_gone or bool(listing.change or listing.omission)
+    return has_later_trial or was_gone or bool(listing.change or listing.omission)

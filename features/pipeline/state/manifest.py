@@ -8,19 +8,17 @@ from pathlib import Path
 import numpy as np
 
 from features.config.data_digest import data_digest, has_read_data_of
-from features.config.files.origin import find_generated_file, was_origin_read
 from features.config.stages import Stages
 from features.config.trained.footage import describe_clock
 from features.errors import ConfigError, StoreError
 from features.pipeline.state.dataset.samples import has_returned, set_apart_from_sample
 from features.pipeline.state.run import Run
 from features.store.digest import digest
-from features.store.manifest import Manifest, manifest_name, new_manifest, project_id, project_of
+from features.store.lookup.manifest_cache import read_current
+from features.store.manifest import Manifest, new_manifest, project_id, project_of
 from features.store.retention.kept import keep_if_superseded
-from features.store.retention.roles import Role, role_of
-from features.store.runs.moves import run_id
-from features.store.runs.names import name_of, parse_name
-from features.store.runs.times import latest_first, with_run_time
+from features.store.runs.identity import parse_name
+from features.store.runs.times import latest_first
 from features.store.store import Store
 from features.utils.files.local_paths import relative_if_inside
 
@@ -38,7 +36,10 @@ def write_manifest(run: Run, evaluation: str, facts: str | None = None) -> None:
         manifest = replace(manifest, facts=previous.facts, facts_digest=previous.facts_digest)
     else:
         manifest = replace(manifest, facts={run.called: "{}"}, facts_digest="")
-    replace_manifest(run.store, previous and set_apart_from_sample(previous, run), manifest)
+    if previous and (apart := set_apart_from_sample(previous, run)):
+        replace_manifest(run.store, read_current(run.store, apart.name), apart)
+        previous = None
+    replace_manifest(run.store, previous, manifest)
 
 
 def replace_manifest(store: Store, former: Manifest | None, manifest: Manifest) -> None:
@@ -59,22 +60,22 @@ def build_manifest(run: Run, evaluation: str) -> Manifest:
         datasets={run.called: _source_digests(run)},
         features={run.called: _feature_keys(run)},
         named=_named_keys(run, evaluation),
-        config=run.named,
         place=run.config.own_folder,
         recipes=recipes_digest(run.stages),
         frozen=run.stages.frozen(),
     )
     has_recordings = any(video.recording for video in run.videos.listed)
     imported = vars(run.dataset._config_facts.clip_import) if has_recordings else None
-    generated = find_generated_file(parse_name(run.named).config, run.config.work)
-    has_other_origin = run.origin and parse_name(run.origin).config != parse_name(run.named).config
+    file_read = parse_name(run.named).file
     folder = run.config.find_root()
     return replace(
         manifest,
         asked=run.config.asked,
         facts_digest=run.metadata_digest,
-        origin=run.origin,
-        origin_read=was_origin_read(generated) if generated and has_other_origin else "",
+        config=run.identity.file,
+        overrides=run.identity.overrides,
+        videos=run.identity.videos,
+        generated="" if file_read == run.identity.file else file_read,
         # Every key counts: one that changes no result can at worst keep a manifest longer.
         config_digest=hashlib.sha256(ascii(run.config).encode()).hexdigest(),
         data_digest=data_digest(run.config, imported),
@@ -101,37 +102,29 @@ def recipes_digest(stages: Stages) -> str:
 def stored_manifest(run: Run) -> Manifest | None:
     """Read the stored manifest of a run's config; None if it is missing or unreadable."""
     try:
-        return run.store.read_manifest(manifest_name(run.named, run.called))
-    except FileNotFoundError, StoreError:
+        return run.manifests.read_current(run.store, run.manifest_name)
+    except StoreError:
         return None
 
 
-def runs_of_same_file(run: Run, store: Store) -> list[Manifest]:
-    """Read the project's manifests that have a run's config file, with any overrides. The latest is first."""
+def runs_of_same_file(run: Run, store: Store, all_spellings: bool = False) -> list[Manifest]:
+    """Read the project's runs that have a run's config file, with any overrides. The latest is first.
+
+    `all_spellings` adds the manifests that a later one stands for, such as one with a `root` that repeats the file's.
+    """
     project = project_id(Path.cwd())
-    names = [name for name in store.manifest_names() if project_of(name) == project]
-    wanted = parse_name(run.origin or run.named).file
-
-    def with_role(*roles: Role) -> list[Manifest]:
-        manifests = run.manifests.read_all(store, (name for name in names if role_of(name) in roles))
-        return [each for each in manifests if each.config and name_of(each).file == wanted]
-
-    current = [with_run_time(each, store.path) for each in with_role(Role.CURRENT)]
-    return latest_first([*current, *with_role(Role.SUPERSEDED, Role.PIN)])
+    files = dict.fromkeys((name for name in store.manifest_names() if project_of(name) == project), store)
+    runs = run.manifests.read_candidates(files) if all_spellings else run.manifests.read_runs(files)
+    return latest_first(each for each in runs.values() if each.config == run.identity.file)
 
 
 def replaced_manifests(run: Run) -> list[Manifest]:
-    """Return what a run turns into earlier versions: its own file's manifest, and the latest one of the same run.
-
-    The second may have another file, since any override, such as `device`, makes a command generate one.
-    """
-    name = parse_name(run.origin or run.named)
+    """Return what a run turns into earlier versions: its own manifest, and that of its config on the same videos."""
 
     def is_version(manifest: Manifest) -> bool:
-        if name_of(manifest).config != name.config or run.called not in manifest.datasets:
+        if manifest.identity.config != run.identity.config or run.called not in manifest.datasets:
             return False
-        has_moved = run_id(manifest.name, manifest.origin) in run.replaces
-        return name_of(manifest).data == name.data or has_moved or has_read_data_of(manifest, run.config)
+        return manifest.name in run.replaces or has_read_data_of(manifest, run.config)
 
     previous = next(filter(is_version, runs_of_same_file(run, run.store)), None)
     return [manifest for manifest in (stored_manifest(run), previous) if manifest]
@@ -146,10 +139,10 @@ def is_manifest_current(former: Manifest | None, now: Manifest) -> bool:
     return (
         former is not None
         and former.facts.keys() == former.datasets.keys()
-        and (former.facts_digest, former.origin) == (now.facts_digest, now.origin)
+        and former.facts_digest == now.facts_digest
         and (former.data_digest, former.replaces) == (now.data_digest, now.replaces)
         and former.clock == now.clock
-        and former.origin_read in ("", now.origin_read)
+        and former.generated in ("", now.generated)
         and former.frozen.keys() == now.frozen.keys()
         and (
             (former.datasets, former.features, former.named, former.place, former.recipes, former.asked)
@@ -161,13 +154,9 @@ def is_manifest_current(former: Manifest | None, now: Manifest) -> bool:
 def check_name_available(run: Run, former: Manifest | None) -> None:
     """Raise ConfigError if a video folder would take the dataset name of another, unless the config sets that name.
 
-    A previous folder that no longer exists gives up its name. Two runs that differ in their override of `root`
-    both keep their results.
+    A previous folder that no longer exists gives up its name.
     """
     if former is None or run.config.given_name or former.place == run.config.own_folder:
-        return
-    has_known_overrides = bool(former.data_digest) or not former.origin
-    if has_known_overrides and name_of(former).root != parse_name(run.origin or run.named).root:
         return
     if not former.place or (Path(former.place).is_dir() and not has_returned(run)):
         raise ConfigError(

@@ -11,7 +11,6 @@ from features.errors import StoreError
 from features.store.commit import DAY
 from features.store.layout import files
 from features.store.lease_holders import is_held
-from features.store.manifest import manifest_name
 
 _RUN_LEASE = re.compile(r"run\.(.+)\.([0-9]+)")
 
@@ -24,11 +23,10 @@ class ActiveRun(NamedTuple):
 
 
 @contextmanager
-def announce_run(store: Path, config: str, dataset: str, started: float) -> Iterator[None]:
-    """Hold a lease for a config of the current project."""
+def announce_run(store: Path, manifest: str, started: float) -> Iterator[None]:
+    """Hold a lease for the run with this manifest name."""
     from features.store.leases import acquire_lease  # filelock is not needed for reading
 
-    manifest = manifest_name(config, dataset)
     with ExitStack() as stack:
         with suppress(StoreError, OSError):  # the jobs report a store that is not writable, if they need to write
             stack.enter_context(acquire_lease(store, f"run.{manifest}.{int(started * 1e6)}"))

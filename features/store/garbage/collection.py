@@ -10,7 +10,7 @@ from features.errors import StoreError
 from features.store.commit import DAY, delete_file
 from features.store.garbage.references import References, Release, RunChooser
 from features.store.layout import ArtifactFile
-from features.store.retention.kept import delete_store_record, restore_manifest
+from features.store.retention.kept import delete_store_record
 from features.store.retention.roles import Role, role_of
 from features.store.segments import abandoned_segments, delete_segments
 from features.store.sharing.linked import stores_that_read
@@ -33,18 +33,13 @@ class UnusedFiles:
     young: int
     roots: list[Path]
     segments: list[Path] = field(default_factory=list)
-    # The name of a manifest in `roots` -> that of the earlier run which takes its place.
-    _successors: dict[str, str] = field(default_factory=dict, repr=False, kw_only=True)
 
     def delete(self) -> None:
         """Delete the files. Raises StoreError if the store is not writable."""
         # Manifests go first: after an interruption, orphaned artifacts are found again, but dangling references would
         # remain.
         for path in self.roots:
-            if successor := self._successors.get(path.stem):
-                restore_manifest(path.parent.parent, successor)
-            else:
-                _delete_manifest(path)
+            _delete_manifest(path)
         for stored in self.artifacts:
             delete_file(stored.path)
         for folder in self.segments:
@@ -69,17 +64,20 @@ class _Collection(NamedTuple):
     unused: UnusedFiles
 
 
-def collect_store(store: Store, grace: float = GRACE_PERIOD, changed: bool = False) -> _Collection:
+def collect_store(
+    store: Store, grace: float = GRACE_PERIOD, changed: bool = False, trials: bool = False
+) -> _Collection:
     """Find the artifacts that are not in use, and were stored or replaced more than `grace` seconds ago.
 
-    With `changed`, manifests that were superseded more than `grace` seconds ago are collected too. Whatever an
+    With `changed`, manifests that were superseded more than `grace` seconds ago are collected too, and with
+    `trials`, the current folder's trials of that age. Whatever an
     active run may need is kept, and so is what the current folder's configs reuse from this store.
 
     Raises StoreError if a manifest is damaged, since its references are then unknown.
     """
     expiry = grace if changed else math.inf
     references = References(store, expiry, stores_that_read(store))
-    release = release_expired(references, grace, changed)
+    release = release_expired(references, grace, changed, trials)
     return _Collection(references, release, unused_in_store(references, release, grace))
 
 
@@ -87,15 +85,14 @@ def collect_dataset(store: Store, dataset: str, grace: float, choose: RunChooser
     """Find what is unused once this project releases a dataset, or the chosen run on it."""
     references = References(store, reading_stores=stores_that_read(store))
     release = _release_dataset(references, dataset, grace, choose)
-    unused = _unused_of_dataset(references, release, grace)
-    if choose:
-        unused = replace(unused, _successors=references.successors(release.deleted))
-    return _Collection(references, release, unused)
+    return _Collection(references, release, _unused_of_dataset(references, release, grace))
 
 
-def release_expired(references: References, grace: float, changed: bool) -> Release:
+def release_expired(references: References, grace: float, changed: bool, trials: bool = False) -> Release:
     """Plan the release of the replaced manifests older than `grace` seconds; with `changed`, of old versions too."""
     names = references.with_role(Role.REPLACED) | (references.expired_versions(grace) if changed else set())
+    if trials:
+        names |= references.expired_trials(grace)
     return references.release(references.releasable(names, grace))
 
 

@@ -17,7 +17,7 @@ Reason = Literal["config", "model", "earlier", "replaced", "pin"]
 _Group = tuple[str, str, Reason]  # the first fields of a `RetentionReason`
 _REASONS: dict[Role, Reason] = {
     Role.CURRENT: "config",
-    Role.SUPERSEDED: "config",  # the last run with its overrides, unless it is among the earlier versions
+    Role.SUPERSEDED: "config",  # a run's current version, if it is in a file of version 1
     Role.REPLACED: "replaced",
     Role.PIN: "pin",
     Role.READER_PIN: "pin",
@@ -30,7 +30,7 @@ class RetentionReason:
 
     reason     "model" if a config needs the last finished training, and otherwise the role of its manifest
     configs    each as `CONFIG (DATASET)`
-    runs       the same with the options that select each run, in place of its generated config
+    runs       the same with the options that select each run
     manifests  the names of those in this store
     """
 
@@ -93,11 +93,11 @@ def _reason(references: References, name: str) -> Reason:
 
 
 def describe_run(manifest: Manifest) -> str:
-    """Name a run for the user, by the options that select it if its config was generated."""
-    if not manifest.origin:
+    """Name a run for the user, by the options that select it if it has overrides."""
+    if not manifest.overrides:
         return _describe(manifest)
     return f"{selecting_options(manifest)} ({', '.join(manifest.datasets)})"
 
 
 def _describe(manifest: Manifest) -> str:
-    return f"{manifest.config or 'all configs'} ({', '.join(manifest.datasets)})"
+    return f"{str(manifest.identity) or 'all configs'} ({', '.join(manifest.datasets)})"

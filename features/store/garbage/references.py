@@ -9,9 +9,10 @@ from pathlib import Path
 
 from features.errors import NotStored, StoreError
 from features.store.garbage.active_runs import active_runs, held_leases
-from features.store.garbage.versions import StoredRun, find_earlier_versions, group_by_run, with_former_folders
+from features.store.garbage.versions import StoredRun, group_by_run, with_former_folders
 from features.store.layout import ArtifactFile
 from features.store.links import deletable_folders
+from features.store.lookup.manifest_cache import ManifestCache
 from features.store.lookup.naming import resolve_folder_alias
 from features.store.lookup.selected_manifests import suggest_names
 from features.store.manifest import (
@@ -28,8 +29,9 @@ from features.store.parts import parts_in_use
 from features.store.retention.kept import keys_of
 from features.store.retention.roles import IN_USE, Role, original_name, role_of
 from features.store.retention.trainings import Trainings
-from features.store.runs import trials
-from features.store.runs.moves import run_id
+from features.store.runs.moves import without_replaced
+from features.store.runs.times import latest_first, run_time
+from features.store.runs.trials import RelatedRuns, config_and_dataset
 from features.store.sharing.linked import with_linked_stores
 from features.store.store import Store
 
@@ -80,9 +82,11 @@ class References:
 
     def _busy_manifests(self, computing: set[str]) -> set[str]:
         """A job may outlive its run, or belong to a version that announces none. Its own lease then counts."""
-        running = tuple(run.manifest for run in self._runs)
+        running = {run.manifest for run in self._runs}
         return {
-            name for name in self.manifests if name.startswith(running) or (computing and computing & self.keys([name]))
+            name
+            for name, manifest in self.manifests.items()
+            if {manifest.name, original_name(name)} & running or (computing and computing & self.keys([name]))
         }
 
     def keys(self, names: Iterable[str]) -> set[str]:
@@ -100,43 +104,59 @@ class References:
         return {name for name in self.manifests if role_of(name) in roles}
 
     @cached_property
-    def earlier_versions(self) -> set[str]:
-        """The names of the manifests that an edit, a move or a copy has replaced."""
-        return find_earlier_versions(self.manifests, self.store.path)
+    def runs(self) -> dict[str, Manifest]:
+        """The current version of each run, by file name."""
+        files = dict.fromkeys(
+            (name for name, run in self.manifests.items() if run.path and not is_pin(name)), self.store
+        )
+        current = ManifestCache({(self.store, name): self.manifests[name] for name in files}).read_runs(files)
+        standing = set(map(id, without_replaced(list(current.values()), keep_renamed=True)))
+        return {name: run for name, run in current.items() if id(run) in standing}
 
     @cached_property
-    def displaced_runs(self) -> set[str]:
-        """The names of the last runs whose generated config a run with other overrides has since taken."""
-        return self.with_role(Role.SUPERSEDED) - self.earlier_versions
+    def earlier_versions(self) -> set[str]:
+        """The names of the manifests that an edit, a move or a copy has replaced."""
+        # A run that has its name only beside another manifest would lose it with that one.
+        borrowed = {run.name for name, run in self.runs.items() if run.name != self.manifests[name].name}
+        lenders = {name for name in self.with_role(Role.CURRENT) if self.manifests[name].name in borrowed}
+        return self.with_role(Role.CURRENT, Role.SUPERSEDED) - self.runs.keys() - lenders
 
-    def successors(self, released: set[str]) -> dict[str, str]:
-        """Map each released current manifest to the latest remaining run that it had displaced, if there is one."""
-        remaining = sorted(self.displaced_runs - released, key=lambda name: self.manifests[name].time)
-        return {original_name(name): name for name in remaining if original_name(name) in released}
+    def expired_trials(self, grace: float) -> set[str]:
+        """Select all versions of the current folder's trials that last ran over `grace` seconds ago, unless pinned."""
+        own = self.own()
+        runs = {name: run for name, run in self.runs.items() if name in own}
+        related = RelatedRuns(latest_first(runs.values()))
+        pinned = {run.name for name, run in own.items() if is_pin(name)}
+        expired = {
+            name
+            for name, run in runs.items()
+            if related.is_trial(run) and not run.identity.is_import and time.time() - run_time(run) > grace
+        }
+        versions = (run.manifests for run in group_by_run(own) if run.manifests & expired)
+        return {name for names in versions for name in names if own[name].name not in pinned}
 
     def expired_versions(self, grace: float) -> set[str]:
         """Select the `earlier_versions` that were replaced over `grace` seconds ago."""
         return {name for name in self.earlier_versions if time.time() - self._replacement_time(name) > grace}
 
     def _replacement_time(self, name: str) -> float:
-        """Return when a manifest's first successor was written, or 0 if the age of its own file tells.
-
-        A run on another folder stays in use after its file was last written.
-        """
+        """Return when a manifest's first successor was written, or 0 if it has none."""
         manifest = self.manifests[name]
-        if is_superseded(name) and not manifest.origin:
-            return 0.0
-        identities = (_run_identity(manifest), run_id(manifest.name, manifest.origin))
+        identities = (
+            manifest.name,
+            manifest.former_id,
+            _config_on_data(manifest),
+        )
         times = (written for identity in identities for written in self._successor_times.get(identity, ()))
         return min((written for written in times if written > manifest.time), default=0.0)
 
     @cached_property
     def _successor_times(self) -> dict[Hashable, list[float]]:
-        """A run -> the times of its own manifests, and its `run_id` -> the times of those that replace it."""
+        """A run, or a config on some data -> the times of its own manifests, and of those that replace it."""
         times: dict[Hashable, list[float]] = {}
-        for manifest in self.manifests.values():
-            for identity in (_run_identity(manifest), *manifest.replaces):
-                times.setdefault(identity, []).append(manifest.time)
+        for run in self.manifests.values():
+            for identity in (run.name, _config_on_data(run), *run.replaces):
+                times.setdefault(identity, []).append(run.time)
         return times
 
     def own(self) -> dict[str, Manifest]:
@@ -176,8 +196,7 @@ class References:
 
     def release(self, names: set[str]) -> Release:
         """Work out what releasing these manifests frees."""
-        with_learned = {name for name in self.displaced_runs if self.manifests[name].frozen.get("learned")}
-        remaining = [self.manifests[name] for name in (self.with_role(*IN_USE) | with_learned) - names]
+        remaining = [self.manifests[name] for name in (self.with_role(*IN_USE) | self.runs.keys()) - names]
         needs = [(user, self._trainings.needed_by(user) & names) for user in (*remaining, *self.readers)]
         deleted = names.difference(*(needed for _, needed in needs))
         used = self.keys(self.manifests.keys() - deleted).union(*map(keys_of, self.readers))
@@ -192,8 +211,8 @@ class References:
         return [each for each in artifacts if _is_old(each.path, grace if each.key in listed else if_unlisted)]
 
 
-def _run_identity(manifest: Manifest) -> Hashable:
-    return trials.config_and_dataset(manifest), manifest.data_digest
+def _config_on_data(run: Manifest) -> Hashable:
+    return config_and_dataset(run), run.data_digest
 
 
 def _is_old(path: Path, grace: float) -> bool:

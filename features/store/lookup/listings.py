@@ -159,7 +159,7 @@ class Listing:
 
     def outdated_message(self, change: str) -> str:
         """Explain that the dataset's `change`, such as "labels", is newer than this config's run, and what to do."""
-        config = quote_shell(self.stored.origin or self.stored.config or "")
+        config = quote_shell(str(self.stored.identity))
         return (
             f"the {change} of {self.dataset!r} have changed since the config {config} ran; run it again, "
             "or choose one config with --config-file (in Python, config= in features.open)"

@@ -3,7 +3,6 @@
 A name that refers to different things in two configs is ambiguous. The resulting error explains how to choose one.
 """
 
-import json
 import os
 import re
 from collections.abc import Iterable, Mapping, Sequence
@@ -15,6 +14,7 @@ from typing import Any
 from features.errors import StoreError
 from features.registry import did_you_mean
 from features.store.manifest import Manifest, project_id
+from features.store.runs.identity import RESULT_KEYS, RunName, as_text
 from features.utils.files.local_paths import relative_if_inside
 from features.utils.text.layout import join_choices
 from features.utils.text.quoting import quote_shell
@@ -22,14 +22,8 @@ from features.utils.text.quoting import quote_shell
 _OVERRIDDEN_KEY = re.compile(r" ([\w.-]+)=")
 # The `project` value that selects all projects.
 ALL_PROJECTS = "all"
-# Config keys that determine what is computed, as opposed to where and on which machine.
-RESULT_KEYS = ("limit", "features", "models", "learned", "only", "protocols")
-# Config keys that determine which data is read.
-DATA_KEYS = ("dataset", "published", "root")
 # The config's name for a folder of the user's own videos. In the store, the dataset is named after the folder.
 FOLDER_DATASET = "folder"
-# The space before each override in a config's name.
-OVERRIDE_START = rf" (?=(?:{'|'.join(RESULT_KEYS + DATA_KEYS)})(?:\.[^=]*)?=)"
 
 
 def config_name(files: Iterable[Path | str], changes: Mapping[str, Any]) -> str:
@@ -44,24 +38,6 @@ def config_name(files: Iterable[Path | str], changes: Mapping[str, Any]) -> str:
     return " ".join([", ".join(relative_if_inside(Path.cwd(), file) for file in files), *overrides])
 
 
-def work_folder_name(dataset: str) -> str:
-    """Return the name of a dataset's work folder. It has no braces, so it is never taken for `{dataset}`.
-
-    >>> work_folder_name("cam{1}")
-    'cam(1)'
-    """
-    return dataset.replace("{", "(").replace("}", ")")
-
-
-def as_text(value: Any) -> str:
-    """Format a value as on a command line. Snakemake passes numbers as strings, so `90` and `"90"` must match."""
-    if isinstance(value, Mapping):
-        return "{" + ", ".join(f"{name}: {as_text(entry)}" for name, entry in value.items()) + "}"
-    if isinstance(value, list | tuple):
-        return "[" + ", ".join(map(as_text, value)) + "]"
-    return str(value) if isinstance(value, str | Path) else json.dumps(value, default=str)
-
-
 def current_project(projects: Iterable[str]) -> str | None:
     """Return the ID of the project that contains the current folder, or None if it is not among `projects`."""
     project_ids, folder = set(projects), Path.cwd()
@@ -71,23 +47,25 @@ def current_project(projects: Iterable[str]) -> str | None:
     )
 
 
-def filter_by_config(roots: Sequence[Manifest], config: Path | str) -> list[Manifest]:
-    """Select the manifests of one config in each project: by exact name, or else by file name with any overrides.
+def filter_by_config(runs: Sequence[Manifest], wanted: RunName) -> list[Manifest]:
+    """Select the runs of a file that have at least these overrides of the results. The file "" stands for any.
 
-    Legacy project-wide manifests are always kept, because their config is unknown. Raises StoreError if only other
-    configs have manifests.
+    Raises StoreError if there is none, unless only legacy manifests exist, whose config is unknown.
     """
-    names = dict.fromkeys(manifest.origin or manifest.config for manifest in roots if manifest.config is not None)
-    exact = {manifest.project for manifest in roots if is_name_of(config, manifest.config, manifest, exact=True)}
-    selected = [
-        manifest
-        for manifest in roots
-        if manifest.config is None or is_name_of(config, manifest.config, manifest, manifest.project in exact)
-    ]
-    if names and all(manifest.config is None for manifest in selected):
+    of_file = [run for run in runs if not wanted.file or is_file_of(wanted.file, run.config, run)]
+    selected = [run for run in of_file if run.config is not None and {*wanted.results} <= {*run.identity.results}]
+    if not wanted.results:  # `run VIDEOS --config clips=i3d` is only named after the default file
+        selected = [run for run in selected if not run.videos] or selected
+    if not selected:  # a generated file stands for the run that it was last written for
+        generated = [run for run in runs if is_file_of(wanted.config, run.generated, run)]
+        selected = list({(run.project, *run.datasets): run for run in reversed(generated)}.values())
+
+    names = dict.fromkeys(str(run.identity) for run in runs if run.config is not None)
+    if names and not selected:
+        config = wanted.config.strip()
         advice = f"run it first; available: {join_choices(names)}"
         raise StoreError(
-            f"the store has no manifest for the config {str(config)!r}{_spelling_hint(config, names)}; {advice}"
+            f"the store has no manifest for the config {config!r}{_spelling_hint(config, names)}; {advice}"
         )
     return selected
 
@@ -105,13 +83,15 @@ def _similar_key(key: str, known: Iterable[str]) -> str:
     return did_you_mean(last, siblings)
 
 
-def is_name_of(config: Path | str, name: str | None, manifest: Manifest, exact: bool = False) -> bool:
-    """Return whether a name in a manifest is that of a typed config: with any further overrides, unless `exact`."""
-    file, *overrides = re.split(OVERRIDE_START, str(config), maxsplit=1)
-    spellings = (str(config), " ".join([_path_in_project(manifest.path, os.path.abspath(file)), *overrides]))  # noqa: PTH100
-    if exact or not name:
-        return name in spellings
-    return any(f"{name} ".startswith(f"{each} ") for each in spellings)
+def is_file_of(typed: str, recorded: str | None, run: Manifest) -> bool:
+    """Return whether a typed path means a file that a run has recorded, which is relative to its project."""
+    return bool(recorded) and recorded in (typed, _path_in_project(run.path, os.path.abspath(typed)))  # noqa: PTH100
+
+
+def has_exact_name(run: Manifest, wanted: RunName) -> bool:
+    """Return whether a run has this file, and these overrides of the results and no others."""
+    has_file = not wanted.file or is_file_of(wanted.file, run.config, run)
+    return has_file and {*wanted.results} == {*run.identity.results}
 
 
 @lru_cache(maxsize=256)
@@ -194,9 +174,7 @@ def filter_by_dataset(roots: Sequence[Manifest], dataset: str) -> list[Manifest]
 def ambiguity_error(what: str, roots: Sequence[Manifest]) -> StoreError:
     """Build the error for a name that differs between these manifests, with advice on how to choose one."""
     projects = {manifest.project: manifest.path for manifest in roots}
-    configs = {manifest.config: manifest.config or "" for manifest in roots}
-    if len(configs) == 1:  # the same file was generated with different overrides
-        configs = {manifest.origin: manifest.origin or manifest.config or "" for manifest in roots}
+    configs = {name: name for name in (str(manifest.identity) for manifest in roots)}
     scope, option, choices = (
         ("project", "--project", projects) if len(projects) > 1 else ("config", "--config-file", configs)
     )

@@ -1,11 +1,4 @@
-"""The role of a manifest, which its file name gives.
-
-Earlier versions read the same folder. To them, a replaced manifest is a superseded one and a reader's pin is a pin, so
-their `gc` keeps at least as much.
-
-0.5.0 takes names from any pin whose original manifest is not in the store. So a reader's pin has an empty manifest as
-its original, the placeholder. The prefix of both names keeps earlier versions from selecting the reader's project.
-"""
+"""The role of a manifest, which its file name gives."""
 
 from enum import Enum, auto
 
@@ -18,7 +11,7 @@ READER_MARK = ".reader-"
 class Role(Enum):
     """Why a store has a manifest. It decides whether that gives names, and how long `gc` keeps its artifacts."""
 
-    CURRENT = auto()  # of a config's last run
+    CURRENT = auto()  # of a run's latest version
     PIN = auto()
     READER_PIN = auto()  # the part of a pin that is in a store other than its manifest's; it gives no names
     SUPERSEDED = auto()  # of a config before it was edited, pulled or pushed; kept until `gc --changed`

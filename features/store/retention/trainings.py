@@ -7,8 +7,8 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping
 
 from features.store.manifest import Manifest
-from features.store.retention.roles import Role, original_name, role_of
-from features.store.runs.names import name_of
+from features.store.retention.roles import Role, role_of
+from features.store.runs.versions import candidate_files
 from features.store.sharing.remote import RemoteStore
 from features.store.store import Store
 
@@ -34,7 +34,7 @@ def last_finished(versions: Mapping[str, Manifest], store: Store | RemoteStore) 
     """Return the name of a config's last finished training, given its manifests by name. None if there is none."""
 
     def rank(name: str) -> tuple[bool, float]:
-        return role_of(name) is Role.CURRENT, versions[name].time
+        return name == versions[name].name, versions[name].time
 
     trainings = [name for name, manifest in versions.items() if is_training(manifest)]
     candidates = sorted(trainings, key=rank, reverse=True)
@@ -49,7 +49,7 @@ class Trainings:
         self._versions: dict[str, dict[str, Manifest]] = defaultdict(dict)
         for name, manifest in manifests.items():
             if role_of(name) is not Role.READER_PIN:
-                self._versions[original_name(name)][name] = manifest
+                self._versions[manifest.name][name] = manifest
         self._trainings = {name: each for versions in self._versions.values() for name, each in _oldest_first(versions)}
 
     def needed_by(self, user: Manifest) -> set[str]:
@@ -57,12 +57,12 @@ class Trainings:
         if is_training(user):
             return set() if has_stored_models(user, self._store) else self._to_find_model(user.name)
         sources = self._sources_of(user)
-        return sources.union(*(self._to_find_model(original_name(name)) for name in sources))
+        return sources.union(*(self._to_find_model(self._trainings[name].name) for name in sources))
 
     def _sources_of(self, user: Manifest) -> set[str]:
         """Return, for each run that trained a `learned` model of `user`, the newest manifest that lists it.
 
-        `user` does not record which of them it names. Runs with different overrides may share a manifest's name.
+        `user` does not record which of them it names.
         """
         keys = model_keys(user)
         if not keys:
@@ -70,13 +70,16 @@ class Trainings:
         names = [name for name, training in self._trainings.items() if keys & model_keys(training)]
         if not names:  # until 0.5.0, training on other videos left no manifest of the earlier model
             names = [name for name, training in self._trainings.items() if training.recipes == user.recipes]
-        return set({(original_name(name), name_of(self._trainings[name])): name for name in names}.values())
+        return set({self._trainings[name].name: name for name in names}.values())
 
     def _to_find_model(self, config: str) -> set[str]:
         """Return a config's last finished training, and its current manifest, from which a search starts."""
         versions = self._versions.get(config, {})
         finished = last_finished(versions, self._store)
-        return {finished, config} & versions.keys() if finished else set()
+        if not finished:
+            return set()
+        candidates = [name for name in candidate_files(versions) if role_of(name) is not Role.PIN]
+        return {finished, max(candidates, key=lambda name: versions[name].time, default=finished)}
 
 
 def _oldest_first(versions: Mapping[str, Manifest]) -> Iterable[tuple[str, Manifest]]:

@@ -1,6 +1,6 @@
-"""How the runs of a project relate: which is the latest, which read the same data, and which are trials.
+"""What a run is, and how the runs of a project relate.
 
-`names` names a run by its config and overrides, `data` compares what runs read, and `trials` tells a config's own run
-from the others, which it finds in an `index`. `moves` drops those whose folder is gone, and `repeats` those that
-have run again under another manifest. `own` combines these into each file's own run, and `times` orders them.
+`identity` defines a run's name, and `names` spells it for users. `versions` finds each run's current manifest, which
+`upgrade` converts if it is old. `moves` drops the runs whose folder is gone, and `times` orders the others. `trials`
+tells a config's own run from its trials, with `data`, and `precedence` says which of them a name is looked up in.
 """

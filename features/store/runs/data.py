@@ -17,6 +17,17 @@ def read_the_same_data(first: Manifest, second: Manifest) -> bool:
     return bool(first.place) and has_same_settings(first, second) and not may_be_shortened
 
 
+def has_same_inputs(run: Manifest, other: Manifest) -> bool:
+    """Return whether only an edit of their file can make the results of two runs differ."""
+    if any(override.startswith("published") for override in run.identity.data ^ other.identity.data):
+        return False
+    if read_the_same_data(run, other):
+        return True
+    if (run.data_digest and other.data_digest) or not has_same_settings(run, other):
+        return False
+    return found_the_same(run, other) if dataset_options(run.asked) else run.datasets == other.datasets
+
+
 def has_same_settings(first: Manifest, second: Manifest) -> bool:
     """Compare what every release records of the data. A difference proves other data; equality proves nothing."""
     return first.place == second.place and dataset_options(first.asked) == dataset_options(second.asked)

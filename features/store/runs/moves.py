@@ -3,16 +3,10 @@
 `Manifest.replaces` records that decision, so a reader looks for no folder, and a copy of the store gives the same.
 """
 
-import hashlib
 from collections.abc import Sequence
 
 from features.store.manifest import Manifest
 from features.store.runs.times import run_time
-
-
-def run_id(manifest_name: str, origin: str) -> str:
-    """Identify all versions of a run's manifest. Overrides may have paths, so it is a digest."""
-    return hashlib.sha256(ascii((manifest_name, origin)).encode()).hexdigest()[:16]
 
 
 def without_replaced(runs: Sequence[Manifest], keep_renamed: bool = False) -> list[Manifest]:
@@ -26,7 +20,7 @@ def without_replaced(runs: Sequence[Manifest], keep_renamed: bool = False) -> li
             replacing.setdefault(replaced, []).append(later)
 
     def is_replaced(run: Manifest) -> bool:
-        candidates = replacing.get(run_id(run.name, run.origin), ())
+        candidates = (*replacing.get(run.name, ()), *replacing.get(run.former_id, ()))
         return any(has_replaced(later, run, keep_renamed) for later in candidates)
 
     return [run for run in runs if not is_replaced(run)]
@@ -34,7 +28,7 @@ def without_replaced(runs: Sequence[Manifest], keep_renamed: bool = False) -> li
 
 def records_replacement(later: Manifest, run: Manifest) -> bool:
     """Return whether `later` lists `run` as moved, and `run` has not run again since."""
-    until = later.replaces.get(run_id(run.name, run.origin))
+    until = later.replaces.get(run.name, later.replaces.get(run.former_id))
     return until is not None and run_time(run) <= until and later.project == run.project
 
 

@@ -5,41 +5,50 @@ import json
 import logging
 import time
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
 from features.errors import FeaturesError
-from features.store.manifest import Manifest, manifest_name
+from features.store.manifest import Manifest
 from features.utils.files.atomic import write_text
 
 FOLDER = Path(".snakemake", "features-runs")  # the only folder that all configs of a project share
 
 
-def record_run_time(store: Path, config: str, dataset: str) -> None:
-    """Record that a config of the current project runs now."""
+def record_run_time(store: Path, name: str) -> None:
+    """Record that the current project's run with this manifest name takes place now."""
     try:
-        write_text(_record_path(store.resolve(), manifest_name(config, dataset)), repr(time.time()))
+        write_text(_record_path(store.resolve(), name), repr(time.time()))
     except (OSError, FeaturesError) as error:
         logging.getLogger("features").warning("other commands may not take this run for the latest: %s", error)
 
 
-def forget_run_time(store: Path, manifest_name: str) -> None:
-    """Delete the current project's record, once a manifest's name has passed to an earlier run."""
-    _record_path(store.resolve(), manifest_name).unlink(missing_ok=True)
+class RecordedTimes:
+    """The times that projects have recorded for their runs in one store. Each project's folder is listed once."""
 
+    def __init__(self, store: Path) -> None:
+        self._store = store.resolve()
+        self._records: dict[str, set[str]] = {}
 
-def with_run_time(manifest: Manifest, store: Path) -> Manifest:
-    """Add the time that the project has recorded to a current manifest."""
-    return with_recorded_time(manifest, store.resolve())
-
-
-def with_recorded_time(manifest: Manifest, resolved_store: Path) -> Manifest:
-    """Like `with_run_time`, for a caller that resolves the store's path once for many manifests."""
-    record = manifest.path / _record_path(resolved_store, manifest.name)
-    try:
-        return replace(manifest, idle_time=float(record.read_bytes())) if record.is_file() else manifest
-    except OSError, ValueError:
+    def add_to(self, manifest: Manifest, name: str) -> Manifest:
+        """Add the time that is recorded under a manifest name, if there is one."""
+        if manifest.path not in self._records:
+            self._records[manifest.path] = _list_records(Path(manifest.path, FOLDER))
+        records = self._records[manifest.path]
+        if records and (record := _record_path(self._store, name)).name in records:
+            with suppress(OSError, ValueError):
+                return replace(
+                    manifest, idle_time=max(manifest.idle_time, float((manifest.path / record).read_bytes()))
+                )
         return manifest
+
+
+def _list_records(folder: Path) -> set[str]:
+    try:
+        return {file.name for file in folder.iterdir() if file.is_file()}
+    except OSError, ValueError:
+        return set()
 
 
 def run_time(manifest: Manifest) -> float:

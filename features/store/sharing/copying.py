@@ -18,10 +18,10 @@ from features.store.formats.ranges import is_remote
 from features.store.layout import SUFFIXES, kind_of
 from features.store.library import Library
 from features.store.lookup.listings import find_listings
-from features.store.lookup.naming import OVERRIDE_START
+from features.store.lookup.manifest_cache import read_current
 from features.store.lookup.selection import restrict_to_videos, select_by_names
 from features.store.manifest import Manifest
-from features.store.retention.kept import keep_displaced, keep_if_superseded, write_replaced
+from features.store.retention.kept import keep_if_superseded, write_replaced
 from features.store.retention.partial_copies import IsStored, displaced_names, joined
 from features.store.retention.trainings import is_training
 from features.store.sharing.converting import Hdf5Store
@@ -85,12 +85,11 @@ def copy_named(
 ) -> CopyResult:
     """Copy the artifacts that `names` select in a library to another store, calling `progress` after each.
 
-    Unless the library has a config, that includes each config's own run that a trial has displaced.
     With `only_named`, the names of all other videos are removed from the copied manifests and artifact metadata.
 
     Raises NotStored if a name matches nothing.
     """
-    library._load_manifests()
+    library.selection.load_manifests()
     names = [library.called(name) for name in names]
     roots, wanted = _select(library, names, target)
 
@@ -119,16 +118,14 @@ def _select(
     library: Library, names: Sequence[str], target: Store | RemoteStore
 ) -> tuple[list[Manifest], dict[ArtifactId, None]]:
     """Return the manifests that the names match, oldest first, and their selected artifacts."""
-    runs = [*library.roots, *library._displaced_own_runs]
-    current = [_with_current_videos(library, manifest, names, target) for manifest in runs]
-    # Not by name, which a config's pins share, as do its runs with different overrides.
+    current = [_with_current_videos(library, manifest, names, target) for manifest in library.roots]
     matching: dict[int, Manifest] = {}
     wanted: dict[ArtifactId, None] = {}
     for name in names:
         selections = [dict.fromkeys(select_artifacts(manifest, name)) for manifest in current]
         if not any(selections):
             available = ", ".join(library.datasets()) or "none"
-            hint = library._project_hint(partial(_has_name, name))
+            hint = library.selection.project_hint(partial(_has_name, name))
             raise NotStored(f"{name!r} matches nothing in {library.store}; available: {available}{hint}")
         for manifest, artifacts in zip(current, selections, strict=True):
             if artifacts:
@@ -153,18 +150,9 @@ def _write_manifests(
     def is_stored(kind: str, key: str) -> bool:
         return target.has(kind, key) or ((kind, key) in wanted and library.store.has(kind, key))
 
-    # A displaced run comes last, so that the trial's names are in the target as they are in the source.
-    for manifest in sorted(roots, key=library._is_displaced):
+    for manifest in roots:
         is_whole = manifest.datasets.keys() <= set(names)
-        copy = manifest if is_whole else replace(manifest, partial=True)
-        if library._is_displaced(manifest) and _is_taken_by_other_run(target, manifest):
-            keep_displaced(target, copy, is_stored)
-        else:
-            add_manifest(target, copy, is_stored)
-
-
-def _is_taken_by_other_run(store: Store | RemoteStore, run: Manifest) -> bool:
-    return run.name in store.strict_manifest_names() and store.read_manifest(run.name).origin != run.origin
+        add_manifest(target, manifest if is_whole else replace(manifest, partial=True), is_stored)
 
 
 def _copy_renamed(
@@ -201,14 +189,16 @@ def _with_current_videos(
     parts = [
         each for each in manifest.datasets if each not in names and any(name.startswith(f"{each}/") for name in names)
     ]
-    listings = (each for dataset in parts for each in find_listings(dataset, [manifest], library._listing_runs))
+    listings = (
+        each for dataset in parts for each in find_listings(dataset, [manifest], library.selection.listing_runs)
+    )
     outdated = next((each for each in listings if each.change), None)
     if outdated is None:
         return manifest
     selection = select_by_names(manifest, names)
     with suppress(StoreError):  # the latest run has sampled other frames
         current = outdated.updated_manifest()
-        existing = target.read_manifest(manifest.name) if manifest.name in target.strict_manifest_names() else current
+        existing = read_current(target, manifest.name) or current
         copied = existing.datasets.get(outdated.dataset, {})
         if not selection.named and copied.keys() <= current.datasets[outdated.dataset].keys():
             return current
@@ -221,7 +211,7 @@ def _last_finished_trainings(library: Library, roots: Sequence[Manifest], names:
     """Yield the trainings that are in use in place of selected models which are not stored yet."""
     for manifest in roots:
         if "model" in select_by_names(manifest, names).named:
-            finished = library._last_finished_training(manifest, same_origin=library._is_displaced(manifest))
+            finished = library.selection.last_finished_training(manifest)
             if is_training(manifest) and finished and finished is not manifest:
                 yield finished
 
@@ -233,9 +223,8 @@ def _shared_part(manifest: Manifest, names: Sequence[str], target: Store | Remot
     """
     selection = select_by_names(manifest, names)
     hidden = _with_hidden_overrides(manifest)
-    existing = target.strict_manifest_names()
-    known = next((each for each in (manifest, hidden) if each.name in existing), None)
-    in_target = target.read_manifest(known.name).datasets if known else {}
+    known = read_current(target, manifest.name) or read_current(target, hidden.name)
+    in_target = known.datasets if known else {}
     videos: dict[str, Collection[str]] = {}
     for dataset, all_videos in manifest.datasets.items():
         if selection.results_of(dataset) or dataset in names:
@@ -244,19 +233,15 @@ def _shared_part(manifest: Manifest, names: Sequence[str], target: Store | Remot
             videos[dataset] = {*selection.videos.get(dataset, ()), *in_target.get(dataset, ())}
     if all(set(listed) <= set(videos.get(dataset, ())) for dataset, listed in manifest.datasets.items()):
         return restrict_to_videos(manifest, videos)
-    return restrict_to_videos(replace(hidden, config=manifest.config) if known is manifest else hidden, videos)
+    return restrict_to_videos(manifest if known and known.name == manifest.name else hidden, videos)
 
 
 def _with_hidden_overrides(manifest: Manifest) -> Manifest:
-    """Replace the overrides in a manifest's config names with a digest if they hold marks, which name videos."""
-
-    def hide(name: str) -> str:
-        files, *overrides = re.split(OVERRIDE_START, name, maxsplit=1)
-        if overrides and re.search("[{ ]camera: ", overrides[0]):
-            return f"{files} {digest('overrides', overrides)[:12]}"
-        return name
-
-    return replace(manifest, config=manifest.config and hide(manifest.config), origin=hide(manifest.origin))
+    """Replace a run's overrides with a digest if they hold marks, which name videos."""
+    overrides = " ".join(manifest.overrides)
+    if not re.search("[{ ]camera: ", overrides):
+        return manifest
+    return replace(manifest, overrides=(digest("overrides", [overrides])[:12],))
 
 
 def copy_all(
@@ -285,7 +270,7 @@ def add_manifest(store: Store | RemoteStore, root: Manifest, is_stored: IsStored
     which containers often have in common.
     """
     root = replace(root, config_digest="")  # so that a later run of an equal config keeps this one too
-    existing = store.read_manifest(root.name) if root.name in store.strict_manifest_names() else root
+    existing = read_current(store, root.name) or root
     current = replace(joined(existing, root, is_stored), config_digest="")
     keep_if_superseded(store, existing, current)
     keep_if_superseded(store, root, current)

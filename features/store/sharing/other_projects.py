@@ -4,21 +4,25 @@ from collections.abc import Iterable, Sequence
 
 from features.errors import StoreError
 from features.store.library import Library
-from features.store.lookup.naming import ALL_PROJECTS
+from features.store.lookup.naming import ALL_PROJECTS, is_file_of
 from features.store.manifest import Manifest
+from features.store.runs.identity import RunName
 from features.store.sharing.copying import ArtifactId, existing, select_artifacts
 from features.store.store import Store
 
 
 def require_selected_config(library: Library) -> None:
     """Raise StoreError if the selected config has not run, and name the other projects in which it has."""
-    library._load_manifests()
+    library.selection.load_manifests()
     try:
         library.datasets()
     except StoreError as error:
-        of_project = Library(library.store, library._project or ALL_PROJECTS)
-        if hint := of_project._project_hint(library._is_of_selected_config):
-            raise StoreError(f"this project has no run of {str(library._config)!r} in {library.store}{hint}") from error
+        of_project = Library(library.store, library.selection.project or ALL_PROJECTS)
+        config = library.selection.config or RunName("")
+        if hint := of_project.selection.project_hint(lambda run: is_file_of(config.file, run.config, run)):
+            raise StoreError(
+                f"this project has no run of {str(library.selection.config)!r} in {library.store}{hint}"
+            ) from error
         raise
 
 
@@ -27,8 +31,8 @@ def projects_with_more(library: Library, names: Sequence[str], target: Store) ->
     everyone = Library(library.store, ALL_PROJECTS)
     selected: dict[str, set[ArtifactId]] = {}
     own: set[ArtifactId] = set()
-    for run in (*everyone.roots, *everyone._displaced_own_runs):
-        of_project = own if run.project == library._project else selected.setdefault(run.path, set())
+    for run in everyone.roots:
+        of_project = own if run.project == library.selection.project else selected.setdefault(run.path, set())
         of_project.update(_named_artifacts(run, names))
 
     left_out = set().union(*selected.values()) - own

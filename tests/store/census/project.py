@@ -217,7 +217,7 @@ def fingerprint(state):
     manifests = [(json.loads(text), Path(path).stem) for path, text in state.files.items() if "roots" in path]
     manifests.sort(key=lambda pair: pair[0]["time"])
     for content, _ in manifests:
-        del content["time"], content["datasets"]["v"]["config_digest"]
+        del content["time"], content["config_digest"]
     known = [(name, results["scores"]) for name, results in state.runs.items()]
     return repr(
         ([(each, role_of(name)) for each, name in manifests], known, state.edits, state.snippet)

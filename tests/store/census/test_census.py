@@ -10,13 +10,9 @@ from typing import NamedTuple
 import pytest
 
 from tests.store.census.oracle import LIMIT
-from tests.store.census.project import STEPS
 from tests.support.paths import PROJECT
 
 pytestmark = pytest.mark.integration
-
-PLAIN_RUNS = ("run", "snakemake", "edit+run")
-TRIALS = ("feature", "model")
 
 
 class Fault(NamedTuple):
@@ -34,12 +30,10 @@ def census(folder, *arguments):
     return json.loads(subprocess.check_output(command, env=environment))
 
 
-def is_trial_left_behind(fault):
-    """`push` and `pin` take a trial with `limit`, or one that another run has displaced, only by its options."""
-    if fault.verdict != "false refusal" or fault.reader not in ("pushed, config=TRIAL", "pinned, config=TRIAL"):
-        return False
-    generated = [STEPS[step] for step in fault.steps if STEPS.get(step, "") not in ("", LIMIT)]
-    return fault.question.endswith(LIMIT) or not fault.question.endswith(generated[-1])
+def is_limited_trial_left_behind(fault):
+    """`push` and `pin` take a trial with `limit` only by its options."""
+    is_copy = fault.reader in ("pushed, config=TRIAL", "pinned, config=TRIAL")
+    return is_copy and fault.verdict == "false refusal" and fault.question.endswith(LIMIT)
 
 
 def follows_a_target_without_weights(fault):
@@ -47,25 +41,7 @@ def follows_a_target_without_weights(fault):
     return fault.verdict == "false refusal" and fault.reader != "view" and "unweighted" in fault.steps
 
 
-def is_rivalled_by_the_run_before_an_edit(fault):
-    """A trial has displaced the edited config's run, so the plain run from before the edit competes for a name."""
-    if fault.verdict != "false refusal" or fault.reader not in ("by name", "pushed, by name") or len(fault.steps) < 3:
-        return False
-    first, second, third = fault.steps[:3]
-    return first in PLAIN_RUNS and second == "edit+device" and third in TRIALS
-
-
-def has_equal_rows(fault):
-    """A run with `device` or `retry` has a row beside the plain run's, since a program may select either label."""
-    return (fault.verdict, fault.reader) == ("repeated row", "runs")
-
-
-ALLOWED = (
-    is_trial_left_behind,
-    follows_a_target_without_weights,
-    is_rivalled_by_the_run_before_an_edit,
-    has_equal_rows,
-)
+ALLOWED = (is_limited_trial_left_behind, follows_a_target_without_weights)
 
 
 @pytest.mark.parametrize(("depth", "sequences"), [(2, 351), pytest.param(3, 4576, marks=pytest.mark.slow)])

@@ -10,7 +10,8 @@ import features
 from features.errors import NotStored, StoreError
 from features.exchange.search import searchable_videos
 from features.exchange.view.lookup import find_by_name, stored_labels
-from features.store.manifest import new_manifest
+from features.store.manifest import manifest_name, new_manifest
+from features.store.runs.identity import RunName
 from features.store.runs.times import record_run_time
 from features.store.store import Store
 from features.utils.run_lengths import encode_runs
@@ -67,7 +68,7 @@ def test_new_content_never_gets_the_features_of_the_old():
 def test_run_with_nothing_to_do_counts():
     run("boxes", BEFORE)
     run("flow", AFTER, EDITED)
-    record_run_time(Path("store"), "boxes.yaml", "v")
+    record_run_time(Path("store"), manifest_name(RunName("boxes.yaml"), "v"))
     library = features.open("store")
     assert library.videos("v") == list(BEFORE) and stored_labels(library, "v", "train/a", 6).tolist() == LABELS
 

@@ -13,6 +13,7 @@ from features.store.library import Library
 from features.store.lookup import naming
 from features.store.lookup.naming import config_name, filter_by_config
 from features.store.manifest import Manifest, new_manifest
+from features.store.runs.identity import parse_name
 from features.store.store import Store
 from tests.store.engine.mocks import Smooth, key_of, put
 
@@ -70,7 +71,7 @@ def test_each_config_keeps_its_own_names(project: Path, store: Store) -> None:
 def test_a_misspelt_key_of_a_trial_gets_a_suggestion(tmp_path: Path, key: str, hint: str) -> None:
     trial = make_manifest(tmp_path, "a.yaml features.flow.window=9", key_of(1))
     with pytest.raises(StoreError) as raised:
-        filter_by_config([trial], f"a.yaml features.flow.{key}=7")
+        filter_by_config([trial], parse_name(f"a.yaml features.flow.{key}=7"))
     assert f"=7'{hint}; run it first" in str(raised.value)
 
 

@@ -1,4 +1,4 @@
-"""Neither a run without weights nor an earlier run with `retry` or `device` makes a name ambiguous."""
+"""Neither a run without weights nor a past trial makes a name ambiguous."""
 
 import json
 from contextlib import chdir
@@ -87,9 +87,9 @@ def test_the_later_run_of_a_name_has_its_results(run, override):
 
 
 @integration
-def test_the_earlier_run_keeps_the_names_that_the_later_lacks(run):
+def test_a_past_trial_keeps_the_names_that_the_own_run_lacks(run):
     configure({"boxes": "motion", "cubes": "lbrspr"})
-    run("run --config retry=failed")
+    run("run --config protocols=[raw]")
     kept = {name: locate(name) for name in ("test/b/cubes", "late/scores")}
 
     configure({"boxes": "gradient"}, ["idea.py:Early"])
@@ -106,14 +106,12 @@ def test_the_earlier_run_keeps_the_names_that_the_later_lacks(run):
 
 @integration
 @pytest.mark.parametrize("weights", FILE_NAMES)
-def test_a_later_run_without_weights_hides_no_stored_result(run, tmp_path, monkeypatch, weights):
+def test_a_later_run_without_weights_hides_no_stored_result(run, tmp_path, weights):
     configure({"boxes": "motion", **scaled(weights, 2)}, ["scaled.py:Brightness"])
-    run("run --config retry=failed")
+    run("run --config protocols=[raw]")
     stored = {name: locate(name) for name in ("test/b/clips", "brightness/scores", "evaluation")}
 
     Path(weights).unlink()
-    # As in a store of 0.13.0, whose guard for lost weights overlooked a run with `retry`.
-    monkeypatch.setattr("features.pipeline.checks.required_weights.replaced_manifests", lambda run: [])
     Lab(tmp_path).run_target("boxes", **configure({"boxes": "gradient", **scaled(weights)}, ["scaled.py:Brightness"]))
     run("gc --changed --days 0 --delete")
     assert stored == {name: locate(name) for name in stored}

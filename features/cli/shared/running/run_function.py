@@ -9,12 +9,14 @@ from textwrap import shorten
 from typing import Any
 
 from features.cli.shared.running.execution import finished_run
+from features.config.data_digest import has_read_data_of
 from features.config.files.origin import generated_file
 from features.config.model_trials import file_for_run
 from features.config.schema import Config, expand_paths, open_store, read_config, read_config_keys
 from features.config.store_variable import warn_of_ignored_variable
 from features.errors import ConfigError
 from features.installation import default_config, find_config_file
+from features.pipeline.planning.other_runs import name_of_run
 from features.pipeline.planning.run_loader import open_dataset
 from features.pipeline.state.plan import load_plan
 from features.pipeline.state.receipts import failed_models, failed_videos
@@ -22,7 +24,7 @@ from features.pipeline.state.report_outputs import report_path
 from features.report.results.rows import manifest_rows
 from features.store.library import Library
 from features.store.lookup.naming import config_name
-from features.store.manifest import manifest_name
+from features.store.manifest import Manifest
 from features.store.runs.names import run_name
 from features.user_code.references import anchor_override, map_references
 from features.user_code.running.loader import reject_call_on_import
@@ -135,4 +137,11 @@ def _failures(config: Config, named: str, earlier: set[Path]) -> dict[str, str]:
 def _result_rows(config: Config, named: str) -> list[dict[str, Any]]:
     called = config.called(open_dataset(config).name)
     library = Library(open_store(config))
-    return manifest_rows(library, library.store.read_manifest(manifest_name(named, called)))
+    name = name_of_run(named, config, called)
+
+    def is_this_run(run: Manifest) -> bool:
+        """Its manifest lacks the overrides of the data that change nothing."""
+        has_name = run.identity._replace(data=name.data) == name and run.identity.data <= name.data
+        return has_name and called in run.datasets and (run.identity == name or has_read_data_of(run, config))
+
+    return manifest_rows(library, next(filter(is_this_run, library.selection.runs)))

@@ -14,8 +14,9 @@ from features.cli.short_forms.dotted_keys import apply_overrides, locate_code, m
 from features.config.files.origin import generated_file, read_origin
 from features.config.schema import read_valid_keys
 from features.errors import ConfigError
-from features.store.lookup.naming import RESULT_KEYS, config_name, work_folder_name
-from features.store.runs.names import RunName, data_overrides
+from features.store.lookup.naming import config_name
+from features.store.runs.identity import RESULT_KEYS, parse_name, work_folder_name
+from features.store.runs.names import data_overrides
 from features.utils.files.paths import escape_path, expand_path
 from features.utils.text.formatting import printable
 from features.utils.text.quoting import shell_command
@@ -31,7 +32,9 @@ def uses_defaults(args: argparse.Namespace) -> bool:
 def describe_origin(args: argparse.Namespace, changes: Mapping[str, Any]) -> str:
     """Name the config and overrides that a generated config comes from; "" for the default detector."""
     if uses_defaults(args):
-        return config_name([args.config_file], changes) if _is_trial(changes) else ""
+        imported = {key: value for key, value in changes.items() if key.startswith("published")}
+        name = parse_name(config_name([args.config_file], changes))._replace(data=data_overrides(imported))
+        return str(name) if _is_trial(changes) else ""
     if not args.config_file.exists():  # the overrides are the whole config
         return config_name([args.config_file], changes)
     folders = {"root": args.videos or args.test, "dataset.normal": args.normal}
@@ -39,7 +42,7 @@ def describe_origin(args: argparse.Namespace, changes: Mapping[str, Any]) -> str
     overrides = data_overrides({**stated, **changes})
     with suppress(ConfigError):  # the file's own root may have a variable that is not set
         overrides -= data_overrides({"root": configs.config_values(args.config_file).get("root")})
-    return str(RunName(config_name([args.config_file], changes), overrides))
+    return str(parse_name(config_name([args.config_file], changes))._replace(data=overrides))
 
 
 def _is_trial(changes: Mapping[str, Any]) -> bool:

@@ -2,15 +2,15 @@
 
 import os
 from collections.abc import Collection, Mapping
-from dataclasses import replace
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from features.errors import StoreError
 from features.pipeline.state.run import Run
 from features.store.lookup.naming import FOLDER_DATASET
-from features.store.manifest import Manifest, is_superseded, manifest_name
+from features.store.manifest import Manifest, manifest_name
 from features.store.runs.data import dataset_kind, dataset_options
-from features.store.runs.names import RunName, name_of, parse_name
 from features.utils.files.local_paths import relative_if_inside
 
 
@@ -45,33 +45,37 @@ def is_sample_of(run: Run, earlier: Manifest) -> bool:
 
 def recorded_folder(manifest: Manifest) -> str:
     """Return the folder of a run of this project; "" for a benchmark's in a file, before 0.9.0."""
-    folder = manifest.folder or manifest.place or name_of(manifest).root
+    folder = manifest.folder or manifest.place or manifest.identity.root
     return relative_if_inside(Path.cwd(), folder) if folder else ""
 
 
-def set_apart_from_sample(former: Manifest, run: Run) -> Manifest:
+def set_apart_from_sample(former: Manifest, run: Run) -> Manifest | None:
     """Add its `root` to the name of a run whose file now names a sample. It would otherwise count as an old version.
 
-    The sample's run stays in the same way once the full folder has returned.
+    The sample's run stays in the same way once the full folder has returned. Returns None for any other run.
     """
-    name = name_of(former)
-    if name.root or name != parse_name(run.origin or run.named):
-        return former
+    name = former.identity
+    if name.root or name.videos:
+        return None
 
     folder = recorded_folder(former)
     current = run.config.find_root()
     is_elsewhere = folder and current and os.path.realpath(folder) != os.path.realpath(current)
     if not is_elsewhere:
-        return former
+        return None
 
     if is_sample_of(run, former) or (Path(folder).exists() and has_returned(run)):
-        return replace(former, origin=str(RunName(name.config, name.data | {f"root={folder}"})))
-    return former
+        return former.renamed(name._replace(data=name.data | {f"root={folder}"}))
+    return None
 
 
 def has_returned(run: Run) -> bool:
     """Return whether a run's folder of own videos is that of a run which was set apart. It may take its name back."""
-    own = manifest_name(run.named, run.called)
-    names = (name for name in run.store.manifest_names() if name.startswith(own) and is_superseded(name))
-    apart = (each for each in run.manifests.read_all(run.store, names) if each.place and name_of(each).root)
-    return any(each.place == run.config.own_folder for each in apart)
+    if not run.config.own_folder:
+        return False
+    name = run.identity
+    folder = relative_if_inside(Path.cwd(), run.config.own_folder)
+    apart = name._replace(data=name.data | {f"root={folder}"})
+    with suppress(StoreError):
+        return not name.root and bool(run.manifests.read_current(run.store, manifest_name(apart, run.called)))
+    return False

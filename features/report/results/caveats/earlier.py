@@ -78,7 +78,7 @@ def with_training_dataset(evaluation: Evaluation, manifest: Manifest, library: L
         return evaluation
     if any(caveats.is_trained_on_dataset(caveat) for row in evaluation.rows for caveat in row.caveats):
         return evaluation  # an earlier release has copied the manifest
-    trainings = filter(is_training, library._project_manifests)
+    trainings = filter(is_training, library.selection.runs)
     training = next((each for each in trainings if model_keys(each) & model_keys(manifest)), None)
     if training is None:
         return _with_caveat(evaluation, learned, caveats.TRAINED_BY_ANOTHER_CONFIG)

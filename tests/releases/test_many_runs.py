@@ -1,0 +1,68 @@
+"""Manifests of version 1, in which trials shared a name, give the same reads as in their release."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+import features as package
+from features.store.manifest import parse_manifest, serialise_manifest
+from features.store.store import Store
+from tests.releases.many_runs import kept_keys, read_keys
+from tests.releases.samples import install_sample, release_samples
+
+SOURCE, KEY = "ab" * 32, "cd" * 32
+# A manifest as 0.20.0 writes it. Later versions must read this text, and give it the same file name.
+VERSION_2 = {
+    **{"version": 2, "project": "0123456789abcdef", "owner": "ann", "path": "/lab", "time": 1.0},
+    **{"config": "c.yaml", "overrides": ["features.flow=dis", "root=v"], "generated": "work/config.yaml"},
+    **{"partial": False, "replaces": {}, "frozen": {}, "asked": {}, "named": {}},
+    "datasets": {"v": {"videos": ["a"], "sources": SOURCE, "features": {"flow": KEY}}},
+}
+
+
+@pytest.fixture(params=release_samples("runs"))
+def observed(request, tmp_path, monkeypatch):
+    monkeypatch.chdir(install_sample(request.param, tmp_path))
+    return json.loads(Path("observed.json").read_text())
+
+
+def test_version_2_keeps_its_fields_and_its_name():
+    manifest = parse_manifest(json.dumps(VERSION_2).encode(), "a sample")
+    assert (str(manifest.identity), manifest.key("v", "a", "flow")) == ("c.yaml features.flow=dis root=v", KEY)
+    assert manifest.name == "0123456789abcdef.669af661687d1a2911c9"
+    assert json.loads(serialise_manifest(manifest)) == VERSION_2
+
+
+def test_reads_are_the_same_also_after_gc(observed, features):
+    assert read_keys() == observed["reads"]
+    assert set(observed["kept"]) <= set(kept_keys()) < {file.key for file in Store("store").artifacts()}
+
+    assert features("gc", "--changed", "--days", 0, "--delete")[0] == 0
+    assert read_keys() == observed["reads"]
+
+
+def test_every_trial_has_a_row_and_a_copy(observed, features):
+    overrides = ["", "features.clips.gain=5", "limit=1", "models.distance.power=3", "models.distance.power=4"]
+    for options in ((), ("--config-file", "config.yaml")):
+        rows = json.loads(features("runs", "--json", *options)[1])
+        assert sorted(row["overrides"].replace("root=disk/v", "").strip() for row in rows) == overrides
+
+    assert features("pull", "store", "v", "--store", "copy")[0] == 0
+    trial = "config.yaml models.distance.power=4"
+    assert package.open("copy", config=trial).named_key("v", "evaluation") == observed["reads"][trial][-1]
+
+
+def test_gc_frees_the_trials_that_are_old_and_not_pinned(observed, features):
+    def runs(project=None):
+        return {str(run.identity) for run in package.open("store", project).selection.runs}
+
+    before = runs("all")
+    assert features("gc", "--trials", "--days", 36500, "--delete")[0] == 0
+    assert runs("all") == before
+
+    assert features("gc", "--trials", "--days", 0, "--delete")[0] == 0
+    assert runs() == {"config.yaml root=disk/v", "config.yaml models.distance.power=3"}
+    assert len(runs("all") - runs()) == 2  # the colleague's
+    assert not Store("store").has("scores", observed["reads"]["config.yaml models.distance.power=4"][3])
+    assert Store("store").has("scores", observed["reads"]["config.yaml models.distance.power=3"][3])
