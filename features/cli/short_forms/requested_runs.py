@@ -33,8 +33,9 @@ def open_requested(args: argparse.Namespace, datasets: Sequence[str] = ()) -> Li
     stated = {key.partition(".")[0] for key in changes}
     has_config = args.config_file is not DEFAULT_CONFIG or not stated.isdisjoint(RESULT_KEYS)
     has_dataset = not stated.isdisjoint(("root", "dataset"))
-    selected = stores.open_library(args)
-    library = selected if has_config else open_project(args)
+    library = stores.open_library(args)  # also rejects the overrides that select nothing
+    if not has_config:
+        library = open_project(args)
     selection = library.selection
     if not (has_config or has_dataset):
         selection.take_results_from(library.roots)

@@ -31,9 +31,15 @@ def candidate_files(names: Iterable[str]) -> list[str]:
 def current_versions(candidates: Mapping[str, Manifest]) -> dict[str, Manifest]:
     """Return file name -> manifest for the latest version of each run."""
     named = with_effective_names({name: run for name, run in candidates.items() if _may_be_current(name, run)})
-    oldest_first = sorted(named, key=lambda name: (not is_pin(name), run_time(named[name])))
+    oldest_first = sorted(named, key=lambda name: _rank(name, named[name]))
     latest = {named[name].name: name for name in oldest_first}
     return {name: named[name] for name in latest.values()}
+
+
+def _rank(name: str, run: Manifest) -> tuple[bool, bool, float, bool]:
+    """Order a run's versions. In a published set, which has no owner, the last upload counts, however old its run."""
+    is_new = not is_old_file(name)
+    return not is_pin(name), is_new and not run.owner, run_time(run), is_new
 
 
 def _may_be_current(name: str, run: Manifest) -> bool:
