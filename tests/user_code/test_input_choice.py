@@ -26,7 +26,7 @@ def manifest(learned=False, **variants):
 
 
 def chosen_variant(*manifests, model=None, training=True):
-    library = SimpleNamespace(_current_manifests=lambda dataset: manifests)
+    library = SimpleNamespace(listings=SimpleNamespace(manifests=lambda dataset: manifests))
     return stored_inputs._reader(library, "videos", model, None, labelled=training).reads["clips"]
 
 

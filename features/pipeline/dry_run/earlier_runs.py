@@ -10,7 +10,7 @@ from typing import Any
 from features.config.stages import ModelStage
 from features.pipeline.dry_run.settings import Difference, feature_differences, model_comparison, model_differences
 from features.pipeline.dry_run.videos import VideoChanges
-from features.pipeline.state.manifest import runs_of_same_file, stored_manifest
+from features.pipeline.state.manifest import last_manifest
 from features.pipeline.state.run import Run
 from features.store.layout import kind_of
 from features.store.lookup.omitted_defaults import is_recipe
@@ -184,16 +184,6 @@ class Baselines:
         """A model of the config's own runs counts even if it is not stored."""
         key = baseline.earlier.model_key("model", baseline.name)
         return baseline.earlier.is_own or (bool(key) and self._has("model", key))
-
-
-def last_manifest(run: Run) -> Manifest | None:
-    """Return the manifest of a run's last version. A new trial is compared with the latest run of its config."""
-    if stored := stored_manifest(run):
-        return stored
-    related = [each for each in runs_of_same_file(run, run.store) if run.called in each.datasets]
-    return next(
-        (each for each in related if run.identity.config == each.identity.config or each.generated == run.named), None
-    )
 
 
 def _nearest(candidates: Iterable[Baseline], is_stored: Callable[[Baseline], bool]) -> Baseline | None:

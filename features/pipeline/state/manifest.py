@@ -107,13 +107,28 @@ def stored_manifest(run: Run) -> Manifest | None:
         return None
 
 
+def last_manifest(run: Run) -> Manifest | None:
+    """Return the manifest of a run's last version. For a new trial, return the last one in its work folder."""
+    if stored := stored_manifest(run):
+        return stored
+    runs = latest_first(run.manifests.read_runs(_project_files(run.store)).values())
+    names = {run.named, run.identity.config}
+    return next(
+        (each for each in runs if run.called in each.datasets and names & {each.file_read, each.identity.config}), None
+    )
+
+
+def _project_files(store: Store) -> dict[str, Store]:
+    project = project_id(Path.cwd())
+    return {name: store for name in store.manifest_names() if project_of(name) == project}
+
+
 def runs_of_same_file(run: Run, store: Store, all_spellings: bool = False) -> list[Manifest]:
     """Read the project's runs that have a run's config file, with any overrides. The latest is first.
 
     `all_spellings` adds the manifests that a later one stands for, such as one with a `root` that repeats the file's.
     """
-    project = project_id(Path.cwd())
-    files = dict.fromkeys((name for name in store.manifest_names() if project_of(name) == project), store)
+    files = _project_files(store)
     runs = run.manifests.read_candidates(files) if all_spellings else run.manifests.read_runs(files)
     return latest_first(each for each in runs.values() if each.config == run.identity.file)
 

@@ -1,12 +1,12 @@
 """The manifests that one library or one plan has read."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Hashable, Iterable, Mapping
 from contextlib import suppress
 from typing import Any
 
 from features.store.manifest import ColumnPool, Manifest, is_pin, project_of
 from features.store.retention.roles import Role, role_of
-from features.store.runs.times import RecordedTimes
+from features.store.runs.times import RecordedTimes, run_time
 from features.store.runs.upgrade import is_old_file
 from features.store.runs.versions import candidate_files, current_versions
 from features.store.sharing.remote import RemoteStore
@@ -21,7 +21,7 @@ class ManifestCache:
         self._manifests = dict(known or {})
         self._columns = ColumnPool()
         self._times: dict[Store, RecordedTimes] = {}
-        self._old_runs: dict[tuple[Store | RemoteStore, str], dict[str, Manifest]] = {}
+        self._runs: dict[Hashable, dict[str, Manifest]] = {}
 
     def __reduce__(self) -> Any:
         """A copy starts empty, since a data loader sends one to each of its workers."""
@@ -47,15 +47,16 @@ class ManifestCache:
 
         candidates = dict(read_each(candidate_files(files), read))
         # A run with nothing to do leaves its latest old file in use, and records its time under today's name.
-        old = current_versions({name: run for name, run in candidates.items() if is_old_file(name)})
-        idle = (name for name in old if candidates[name].name not in files)
-        return candidates | {
-            name: self._with_time(candidates[name], files[name], candidates[name].name) for name in idle
-        }
+        old = [name for name, run in candidates.items() if is_old_file(name) and run.name not in files]
+        latest = {candidates[name].name: name for name in sorted(old, key=lambda name: run_time(candidates[name]))}
+        return candidates | {name: self._with_time(candidates[name], files[name], run) for run, name in latest.items()}
 
     def read_runs(self, files: Mapping[str, Store | RemoteStore]) -> dict[str, Manifest]:
         """Read the current version of each run, by file name."""
-        return current_versions(self.read_candidates(files))
+        key = tuple(files.items())
+        if key not in self._runs:
+            self._runs[key] = current_versions(self.read_candidates(files))
+        return self._runs[key]
 
     def read_current(self, store: Store | RemoteStore, name: str) -> Manifest | None:
         """Read the manifest that a run is about to replace. Raises StoreError if it is damaged."""
@@ -63,13 +64,13 @@ class ManifestCache:
             with suppress(FileNotFoundError):
                 return store.read_manifest(name)
         project = project_of(name)
-        if (store, project) not in self._old_runs:  # nothing writes these files any more
-            names = store.manifest_names()
-            old = [each for each in names if project_of(each) == project and is_old_file(each) and not is_pin(each)]
-            self._old_runs[store, project] = {
-                run.name: run for run in self.read_runs(dict.fromkeys(old, store)).values()
-            }
-        return self._old_runs[store, project].get(name)
+        names = [each for each in store.manifest_names() if project_of(each) == project]
+        if not any(map(is_old_file, names)):
+            return None
+        runs = self.read_runs(dict.fromkeys(names, store))
+        return next(
+            (run for file, run in runs.items() if run.name == name and is_old_file(file) and not is_pin(file)), None
+        )
 
     def _with_time(self, manifest: Manifest, store: Store | RemoteStore, name: str) -> Manifest:
         if not isinstance(store, Store):

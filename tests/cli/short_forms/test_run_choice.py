@@ -67,7 +67,7 @@ def test_a_model_is_drawn_after_a_trial_has_taken_its_config(run):
 
     run("run videos --config-file idea.yaml --config models=idea.py:Early 'features={motion: dis}'")
     assert {line: output(run, line) for line in lines} == alone
-    assert "the model late of idea.yaml root=videos;" in run(lines[0])
+    assert "the model early of idea.yaml" in run("view b.mp4")
 
 
 def test_score_takes_a_bundled_config_by_its_name(run):
