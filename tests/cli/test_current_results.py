@@ -116,6 +116,7 @@ def test_runs_with_overrides_are_found_by_their_config_file(run):
     run("run", "--config-file", "c.yaml", "--config", FLIPPED)
     assert listed() == {"c.yaml": 1, **flipped} == listed("--earlier")
     assert listed("--config", FLIPPED) == flipped
+    assert [row["config"] for row in json.loads(run("runs", "--json", "--config", FLIPPED))] == [*flipped]
     with features.open("store", config="c.yaml").read_named("v/distance", "scores") as scores:
         assert scores["scores"][:].min() > 0
     # The generated file means the run that it was last written for.

@@ -52,7 +52,12 @@ def filter_by_config(runs: Sequence[Manifest], wanted: RunName) -> list[Manifest
 
     Raises StoreError if there is none, unless only legacy manifests exist, whose config is unknown.
     """
-    of_file = [run for run in runs if not wanted.file or is_file_of(wanted.file, run.config, run)]
+
+    def has_file(run: Manifest) -> bool:
+        without_module = run.identity.file.partition(" module=")[0]  # of a workflow that imports this one twice
+        return any(is_file_of(wanted.file, file, run) for file in (run.config, without_module))
+
+    of_file = [run for run in runs if not wanted.file or has_file(run)]
     selected = [run for run in of_file if run.config is not None and {*wanted.results} <= {*run.identity.results}]
     if not wanted.results:  # `run VIDEOS --config clips=i3d` is only named after the default file
         selected = [run for run in selected if not run.videos] or selected

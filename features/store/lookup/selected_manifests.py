@@ -89,13 +89,25 @@ class RunSelection:
         If none has the overrides of the data, these only say where the videos are now.
         """
         if self.config is None:
-            return without_replaced(self.runs)
+            return self._standing
         of_config = naming.filter_by_config(self._with_moved_runs, self.config)
         data = self.config.data
         # A run that is chosen by its overrides opens even if its folder is gone.
         on_data = [run for run in of_config if data and data <= {*run.identity.data, f"root={run.videos}"}]
-        standing = set(map(id, without_replaced(self.runs)))
-        return on_data or [run for run in of_config if id(run) in standing] or of_config
+        return on_data or self._only_standing(of_config) or of_config
+
+    @property
+    def listed(self) -> list[Manifest]:
+        """The `matching` runs that a table shows. A config only filters them, so it adds none whose folder is gone."""
+        return self._only_standing(self.matching)
+
+    @cached_property
+    def _standing(self) -> list[Manifest]:
+        return without_replaced(self.runs)
+
+    def _only_standing(self, runs: Iterable[Manifest]) -> list[Manifest]:
+        standing = set(map(id, self._standing))
+        return [run for run in runs if id(run) in standing]
 
     @cached_property
     def roots(self) -> list[Manifest]:
@@ -127,7 +139,7 @@ class RunSelection:
     @cached_property
     def related(self) -> trials.RelatedRuns:
         """All runs, to tell which of them are trials."""
-        return trials.RelatedRuns(without_replaced(self.runs))
+        return trials.RelatedRuns(self._standing)
 
     def take_results_from(self, roots: list[Manifest]) -> None:
         """Read only the artifacts of these manifests. All that were selected still decide the videos and labels."""
@@ -144,7 +156,7 @@ class RunSelection:
     @cached_property
     def earlier(self) -> list[Manifest]:
         """The versions of the selected config's runs that an edit, a move or a copy has replaced."""
-        current = {(run.project, run.time) for run in without_replaced(self.runs)}
+        current = {(run.project, run.time) for run in self._standing}
         earlier = [run for run in self.versions if (run.project, run.time) not in current]
         with suppress(StoreError):
             return naming.filter_by_config(earlier, self.config) if self.config else earlier
