@@ -121,7 +121,7 @@ def test_a_run_that_has_not_read_the_stated_file_is_not_exported(typed):
     write_config("config.yaml", "A", "one")
     export = f"{EXPORT} --out out --config-file config.yaml --config root=B"
     typed("run B --config clips=idea.py:two")
-    assert "omit --config-file" in typed(export, 2)
+    assert "config.yaml has not run" in typed(export, 2)
     typed("run")
     assert "no run has the videos in B" in typed(export, 2)
     typed("run B --config-file config.yaml --config clips=idea.py:two")
@@ -133,6 +133,6 @@ def test_the_work_folder_does_not_tell_whether_a_run_has_read_the_file(typed, wo
     write_videos("B/b")
     write_config("config.yaml", "B", "one")
     export = f"{EXPORT} --out out --config-file config.yaml --config root=B"
-    for option, status in (("", 2), ("--config-file config.yaml", 0), ("", 2)):
+    for option, status in (("", 2), ("--config-file config.yaml", 0), ("", 0)):
         typed(f"run B {option} --config clips=idea.py:two work={work}")
-        assert ("omit --config-file" if status else "(idea.py:two) of B") in typed(export, status)
+        assert ("config.yaml has not run" if status else "(idea.py:two) of B") in typed(export, status)

@@ -42,6 +42,8 @@ def open_requested(args: argparse.Namespace, datasets: Sequence[str] = ()) -> Li
         return library
 
     runs = _of_config(library) if has_config else library.roots
+    if args.config_file is not DEFAULT_CONFIG:  # `run VIDEOS --config clips=i3d` has not read it
+        runs = _prefer(runs, lambda run: not run.videos)
     if has_dataset:
         runs = _of_stated_dataset(args, runs, datasets)
     runs = trials.own_runs(runs) if has_config else runs

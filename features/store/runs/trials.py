@@ -78,7 +78,7 @@ def _file_of(run: Manifest) -> Hashable:
 
 def config_and_dataset(run: Manifest) -> Hashable:
     """Return what a run shares with its trials on other data, if they keep the dataset's name."""
-    return run.project, run.identity.config, bool(run.videos), *run.datasets
+    return run.project, run.identity.config, *run.datasets
 
 
 def source_and_dataset(run: Manifest) -> Hashable:
