@@ -15,6 +15,8 @@ def printable(text: str, keep: str = "") -> str:
     >>> printable("Test/\\x1b[31mred")
     'Test/\\\\x1b[31mred'
     """
+    if text.isprintable():  # a listing may have tens of thousands of cells
+        return text
     return "".join(char if char in keep or not _is_unsafe_character(char) else ascii(char)[1:-1] for char in text)
 
 
