@@ -23,6 +23,7 @@ from features.store.inspection.provenance import metadata_if_stored
 
 RESULT_KINDS = {"train": "model", "score": "scores"}
 NEW_VALIDATION = "fit now gets validation videos, and the stored model got none"
+UNDECIDED = "waits for videos or files that are not indexed yet, and may have nothing to do"
 
 
 def model_reason(comparison: Comparison, stage: ModelStage, step: Step) -> Reason:
@@ -42,6 +43,8 @@ def model_reason(comparison: Comparison, stage: ModelStage, step: Step) -> Reaso
     if not causes and not reads and _is_missing(comparison.run, stage, step, earlier):
         cause = _missing_result(comparison.run, stage, step)
         return Reason(stage.label, step, [cause], repeated=False)  # an interrupted training resumes
+    if not causes and not reads and not comparison.settled:
+        return Reason(stage.label, step, [UNDECIDED], repeated=False)
     if not causes and not reads:
         causes += _remaining_causes(comparison, stage, step, earlier)
     is_import = step == "train" and isinstance(stage.recipe, ScoreImportRecipe)  # which is not "training again"
@@ -107,9 +110,6 @@ def _missing_result(run: Run, stage: ModelStage, step: Step) -> str:
 
 def _remaining_causes(comparison: Comparison, stage: ModelStage, step: Step, earlier: EarlierRun) -> Iterator[str]:
     """Explain the new key of a model whose settings and videos are unchanged."""
-    if not comparison.settled:
-        yield "waits for videos or files that are not indexed yet, and may have nothing to do"
-        return
     kind = RESULT_KINDS[step]
     stored = metadata_if_stored(comparison.run.store, kind, earlier.model_key(kind, stage.label))
     yield from _other_inputs(comparison, stage, step, stored)
