@@ -153,6 +153,11 @@ def test_other_datasets_are_scored_with_the_code_of_the_users_config(project, co
         ["steps", name, "90.00", "90.00"] for name in ("hall", "yard")
     ]
 
+    for config, has_names in (("hall.yaml", True), ("work/matrix/yard-by-hall/config.yaml", False)):
+        out = Path(f"outputs-{has_names}")
+        assert features("export", "outputs", "--config-file", config, "--out", str(out))[0] == 0
+        assert (out / "steps/out/network.txt").exists() and (out / "steps/videos.csv").exists() == has_names
+
     library = Library(open_store(project.config()))
     with pytest.raises(ConfigError, match=r"code runs only if your own config names it.*--model hall\.yaml"):
         load_trained_stages(library, "hall")
