@@ -9,8 +9,10 @@ from features.errors import ConfigError, DatasetError, NotStored
 from features.exchange.export.trainers.jobs.script_model import ScriptModel
 from features.exchange.export.trainers.jobs.script_recipe import ScriptRecipe
 from features.extract.feature import Machine
+from features.installation import snakemake_command
 from features.pipeline.planning.run_loader import open_run
 from features.pipeline.state.run import Run
+from features.store.layout import kind_of
 from features.utils.files.atomic import remove_path
 from features.utils.text.formatting import format_count
 from features.validation import require_known
@@ -85,7 +87,13 @@ def _require_features(run: Run, stage: ModelStage) -> None:
     rows = _rows(run, stage)
     for name in stage.reads.values():
         if absent := [row for row in rows if not run.present[name][row] and row not in run.failed[name]]:
-            # Without its models, a config has no validation videos.
-            command = f"snakemake {name}" if run.rows_for_validation(stage) else "features run --config 'models=[]'"
             problem = f"the store lacks the {name} of {format_count(len(absent), 'video')}"
-            raise NotStored(f"{problem}; to compute them without a training, run `{command}` with this config")
+            raise NotStored(f"{problem}; to compute them without a training, run `{_feature_command(run, stage)}`")
+
+
+def _feature_command(run: Run, stage: ModelStage) -> str:
+    """Return a command that computes all of a script's features. Without its models, a run has no validation videos."""
+    if not run.rows_for_validation(stage):
+        return "features run --config-file CONFIG --config 'models=[]'"
+    targets = " ".join(dict.fromkeys(map(kind_of, stage.reads.values())))
+    return f"{snakemake_command()} {targets} --cores all --configfile CONFIG"

@@ -84,13 +84,16 @@ def test_validation_videos_come_with_labels_on_request_and_are_no_test_videos(pr
     shutil.copy(project.videos / "test/fall.mp4", project.videos / "val/copy.mp4")
     project.label(EVENTS | {"val/trip": (8, 19), "val/copy": (32, 47)})
     project.starts()
+    features = commands(capsys)
+    write_config(project, models=[entry])
+    remedy = 'snakemake --snakefile "$(features workflow)/Snakefile" clips --cores all --configfile CONFIG'
+    assert remedy in features("export", "data", "--out", "data")[2]
     project.run(models=[OWN, entry | {"label": "stops early"}])
     (start,) = project.starts()  # the script without the option is reused
     (video,) = table(start["files"]["validation.csv"])
     assert (video["frames"], video["label"]) == ("40", "1")
     assert video["video"] not in start["files"]["train.csv"] + start["files"]["test.csv"]
 
-    features = commands(capsys)
     write_config(project, models=[OWN, entry | {"label": "stops early"}])
     assert "pass --model" in features("export", "data", "--out", "data")[2]
     assert features("export", "data", "--out", "data", "--model", "stops early")[0] == 0
