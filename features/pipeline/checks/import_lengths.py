@@ -19,9 +19,15 @@ def require_fitting_imports(run: Run) -> None:
     """Raise DatasetError if imported clips that are not stored yet do not fit their indexed video."""
     backends = ((name, backend) for name, recipe in run.stages.features.items() for backend in recipe.backends)
     imports = {name: backend for name, backend in backends if isinstance(backend, ClipImportRecipe)}
+    problems = []
+    examples = []
     for name, recipe in imports.items():
         if misfits := list(_describe_misfits(run, name, recipe)):
-            raise DatasetError(f"{name} does not fit {format_count(len(misfits), 'video')}, such as {misfits[0]}")
+            problems.append(f"{name} does not fit {format_count(len(misfits), 'video')}")
+            examples.append(misfits[0])
+    if problems:
+        others = "".join(f"; {problem} either" for problem in problems[1:])
+        raise DatasetError(f"{problems[0]}, such as {examples[0]}{others}")
 
 
 def _describe_misfits(run: Run, name: str, recipe: ClipImportRecipe) -> Iterator[str]:

@@ -1,5 +1,6 @@
 """Several imports of clips, each from its own folder, as XD-Violence's I3D and VGGish features are released."""
 
+import json
 from pathlib import Path
 
 import numpy as np
@@ -7,6 +8,10 @@ import pytest
 
 from features.errors import ConfigError, DatasetError
 from features.evaluate.scores import Scores
+from features.pipeline.dry_run.of_models import UNDECIDED
+from features.pipeline.dry_run.reasons import find_reasons
+from features.pipeline.dry_run.summary import reason_lines
+from features.pipeline.planning.inspection import inspect_run
 from features.pipeline.planning.run_loader import open_run
 from features.store.library import Library
 from tests.support.lab import Lab, computed
@@ -97,6 +102,25 @@ def test_a_class_and_a_script_read_them_by_name(lab):
             assert text["start"][:].tolist() == [*range(64), *[63] * 6]
 
 
+def test_a_new_test_video_is_not_announced_as_a_training(lab):
+    models = [MODELS[1] | {"command": "python -c pass {data} {out}", "score": MODELS[1]["command"]}]
+    lab.run(**settings(models=models))
+    for path in ("i3d/RGBTest/{}__0.npy", "vggish/test/{}__vggish.npy", "clip/{}.npy"):
+        np.save(path.format("e_label_A"), np.load(path.format("c_label_A")) + 1)
+    Path("rgb_test.list").write_text("\n".join([*NAMES["RGBTest"], "e_label_A"]))
+    lines = reason_lines(find_reasons(inspect_run(lab.config(**settings(models=models)), "config.yaml")))
+    assert f"mine: {UNDECIDED}" in lines
+
+
+def test_the_advice_for_other_videos_lists_every_import(lab):
+    trained = settings([RGB, AUDIO], {"clips-audio": "vggish"}, MODELS[:1])
+    lab.run(**trained)
+    Path("config.yaml").write_text(json.dumps(trained, default=str))
+    other = {"dataset": {"name": "xd_violence", "clips": "i3d", "as": "other"}, "root": Path.cwd()}
+    with pytest.raises(ConfigError, match=r"published: \{clips: FOLDER, clips-audio: FOLDER\}"):
+        open_run(lab.config(**other, learned="config.yaml"))
+
+
 def test_swapped_folders_train_again_but_import_nothing(lab):
     for file in Path("vggish").rglob("*.npy"):
         np.save(f"clip/{file.name.removesuffix('__vggish.npy')}", np.load(file) + 1)
@@ -110,7 +134,9 @@ def test_swapped_folders_train_again_but_import_nothing(lab):
 
 def test_an_import_of_another_length_stops_the_run_before_any_feature(lab):
     np.save("vggish/test/d_label_B1-0-0__vggish.npy", np.zeros((9, 3), np.float32))
+    np.save("clip/c_label_A.npy", np.zeros((200, 2), np.float32))
     message = "clips-audio does not fit 1 video, such as test/d_label_B1-0-0: .* cover 144 frames, but the first .* 64"
+    message += ".*; clips-text does not fit 1 video either"
     with pytest.raises(DatasetError, match=message):
         lab.run(**settings())
     assert not [*Path("store").rglob("*.clips.*"), *Path("store").rglob("*.model.*")]
