@@ -12,7 +12,9 @@ from features.config.trained.loading import load_trained_stages
 from features.errors import ConfigError, UserCodeError
 from features.live.scorer import live_model
 from features.pipeline.commands import launcher
+from features.pipeline.estimates.sizes import work_folder_bytes
 from features.pipeline.planning.job_dependencies import Dependencies
+from features.pipeline.planning.run_loader import open_run
 from features.store.library import Library
 from tests.exchange.export.trainers.jobs.project import LOG, OWN
 from tests.exchange.export.trainers.jobs.test_training import frame_scores
@@ -91,6 +93,9 @@ def test_a_new_test_video_and_a_failed_test_train_nothing(project, code, monkeyp
     with pytest.raises(UserCodeError, match="'score' ended with status 1: out of memory"):
         project.run(models=[ENTRY])
     assert steps(project) == [("train", 0, 2), ("test", 2, 2)]
+
+    shutil.rmtree("work/exports")
+    assert [*work_folder_bytes(open_run(project.config(models=[ENTRY])))] == ["scoring steps needs an export"]
 
     monkeypatch.delenv("FATE")
     write_video(project.videos / "test/new.mp4", range(9, 57), size=(64, 48), rate=30)
