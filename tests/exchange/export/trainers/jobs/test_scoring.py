@@ -12,7 +12,9 @@ from features.config.trained.loading import load_trained_stages
 from features.errors import ConfigError, UserCodeError
 from features.live.scorer import live_model
 from features.pipeline.commands import launcher
+from features.pipeline.estimates.sizes import work_folder_bytes
 from features.pipeline.planning.job_dependencies import Dependencies
+from features.pipeline.planning.run_loader import open_run
 from features.store.library import Library
 from tests.exchange.export.trainers.jobs.project import LOG, OWN
 from tests.exchange.export.trainers.jobs.test_training import frame_scores
@@ -92,6 +94,9 @@ def test_a_new_test_video_and_a_failed_test_train_nothing(project, code, monkeyp
         project.run(models=[ENTRY])
     assert steps(project) == [("train", 0, 2), ("test", 2, 2)]
 
+    shutil.rmtree("work/exports")
+    assert [*work_folder_bytes(open_run(project.config(models=[ENTRY])))] == ["scoring steps needs an export"]
+
     monkeypatch.delenv("FATE")
     write_video(project.videos / "test/new.mp4", range(9, 57), size=(64, 48), rate=30)
     plan = project.run(models=[ENTRY])
@@ -152,6 +157,11 @@ def test_other_datasets_are_scored_with_the_code_of_the_users_config(project, co
     assert [line.split()[:4] for line in table.splitlines()[1:3]] == [
         ["steps", name, "90.00", "90.00"] for name in ("hall", "yard")
     ]
+
+    for config, has_names in (("hall.yaml", True), ("work/matrix/yard-by-hall/config.yaml", False)):
+        out = Path(f"outputs-{has_names}")
+        assert features("export", "outputs", "--config-file", config, "--out", str(out))[0] == 0
+        assert (out / "steps/out/network.txt").exists() and (out / "steps/videos.csv").exists() == has_names
 
     library = Library(open_store(project.config()))
     with pytest.raises(ConfigError, match=r"code runs only if your own config names it.*--model hall\.yaml"):
