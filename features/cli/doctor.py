@@ -41,7 +41,7 @@ features doctor
 features doctor --store /data/store --json
 """
 
-READER_PACKAGES = ("numpy", "zarr", "numcodecs", "pcodec", "h5py", "rfc8785")
+READER_PACKAGES = ("google-crc32c", "numpy", "zarr", "numcodecs", "pcodec", "h5py", "rfc8785")
 PIPELINE_PACKAGES = (
     "av", "filelock", "huggingface-hub", "jinja2", "matplotlib", "numba", "onnxruntime", "open-clip-torch",
     "opencv-contrib-python-headless", "packaging", "pillow", "psutil", "pydantic", "pygments", "python-calamine",
