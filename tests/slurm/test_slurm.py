@@ -341,6 +341,18 @@ def test_a_script_can_save_at_the_time_limit(shared):
 
 
 @pytest.mark.slow
+def test_six_seeds_finish_although_the_code_is_edited_in_the_queue(shared):
+    text = SCRIPT.replace("sys.argv[1:]", "sys.argv[1:3]")
+    run = script_run(shared, "edited", text, command="python main.py {data} {out} {seed}", seeds=[*range(6)])
+    script = run.folder / "code/main.py"
+    run.print_banner(f"echo 'raise SystemExit(3)' >> {shlex.quote(str(script))}")
+    with site("main"):
+        run.end(run.submit("--retries", "0"))
+    assert script.read_text().count("raise SystemExit(3)") >= 6
+    assert re.search(r"(?m)^code, 6 seeds +100\.0", run.log())
+
+
+@pytest.mark.slow
 def test_a_dry_run_quotes_the_sites_refusal(shared):
     run = Run(shared, "refused", "routed")
     with site("plain", routes=True):
