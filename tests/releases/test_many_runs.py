@@ -1,6 +1,7 @@
 """Manifests of version 1, in which trials shared a name, give the same reads as in their release."""
 
 import json
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -8,6 +9,7 @@ import pytest
 import features as package
 from features.store.manifest import parse_manifest, serialise_manifest
 from features.store.store import Store
+from features.utils.text.formatting import format_size
 from tests.releases.many_runs import kept_keys, read_keys
 from tests.releases.samples import install_sample, release_samples
 
@@ -66,3 +68,23 @@ def test_gc_frees_the_trials_that_are_old_and_not_pinned(observed, features):
     assert len(runs("all") - runs()) == 2  # the colleague's
     assert not Store("store").has("scores", observed["reads"]["config.yaml models.distance.power=4"][3])
     assert Store("store").has("scores", observed["reads"]["config.yaml models.distance.power=3"][3])
+
+
+def test_the_advice_of_gc_with_trials_is_what_the_further_flag_frees(observed, features):
+    def freed(*flags):
+        return sum(row["bytes"] for row in json.loads(features("gc", "--days", 0, "--json", *flags)[1])["kinds"])
+
+    further = freed("--trials", "--changed") - freed("--trials")
+    assert further > 0
+    assert f"--changed --days 0 would free another {format_size(further)}" in features("gc", "--trials", "--days", 0)[1]
+
+
+def test_the_rows_of_several_projects_name_theirs(observed, features):
+    own = package.open("store", config="config.yaml").roots[0]
+    theirs = replace(own, project="ab" * 8, path="/lab/bob")
+    Store("store").write_manifest(theirs.name, theirs)
+
+    assert "project" not in features("runs")[1].splitlines()[0]
+    head, *rows = features("runs", "--project", "all")[1].splitlines()
+    assert head.endswith("project")
+    assert [sum(row.endswith(run.path) for row in rows) for run in (own, theirs)] == [5, 1]
