@@ -27,14 +27,15 @@ from features.utils.files.atomic import (
 )
 
 DEAD = "999999999"  # no process has this PID
-# Modules that may rename files: leases are moved aside, downloads resume, and exports are moved into place once all are
-# written.
+# Modules that may rename files: leases are moved aside, downloads resume, exports are moved into place once all are
+# written, and a script's commit is checked out within a temporary folder.
 OTHERS = {
     "utils/files/atomic.py",
     "store/leases.py",
     "extract/pretrained/downloads.py",
     "pipeline/commands/get_data/fetch.py",
     "exchange/export/output.py",
+    "exchange/export/trainers/jobs/script_code.py",
 }
 
 
