@@ -255,7 +255,7 @@ def check_report_returns_after_limit(project):
 @pytest.mark.parametrize(
     "habits", [Habits("run", "folder", "file", "243e31c1"), Habits("run", "ucsd", "override", "5063933d")]
 )
-def test_move_under_an_earlier_release_brings_no_row_back(habits, tmp_path, tmp_path_factory, monkeypatch):
+def test_move_under_an_earlier_release_keeps_the_own_row(habits, tmp_path, tmp_path_factory, monkeypatch):
     monkeypatch.chdir(tmp_path)
     project = MovedProject(habits)
     project.source = unpack_release(habits.release, tmp_path_factory.mktemp("release"))
@@ -263,8 +263,9 @@ def test_move_under_an_earlier_release_brings_no_row_back(habits, tmp_path, tmp_
     observed, expected = observe(project.name), project.expected()
     if habits.release == "243e31c1":  # it listed both without a config, too
         del observed["all rows"], expected["all rows"]
-    else:  # it kept both if the frames differ
-        observed, expected = ({key: each[key] for key in ("all rows", "own row")} for each in (observed, expected))
+    else:  # it recorded no move, so a folder with other frames is another run, as its `--config-file` showed
+        assert observed["all rows"] == [[0, 3], *expected["all rows"]]
+        observed, expected = observed["own row"], expected["own row"]
     assert observed == expected
 
 
