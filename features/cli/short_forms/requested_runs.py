@@ -49,8 +49,7 @@ def open_requested(args: argparse.Namespace, datasets: Sequence[str] = ()) -> Li
     runs = trials.own_runs(runs) if has_config else runs
     if has_config and not (has_dataset or datasets):
         runs = _of_config_file(args, library, runs)
-    selection.roots = selection.listing_runs = runs  # so no other run decides the videos
-    selection.take_results_from(runs)
+    selection.narrow_to(runs)
     return library
 
 

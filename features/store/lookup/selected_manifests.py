@@ -148,10 +148,23 @@ class RunSelection:
         self.deciding = deciding_runs(roots)
         self._has_chosen_runs = True
 
+    def narrow_to(self, roots: list[Manifest]) -> None:
+        """Read only these manifests, also for the videos and labels."""
+        self.listing_runs = roots
+        self.take_results_from(roots)
+
     @cached_property
     def versions(self) -> list[Manifest]:
         """The current, earlier and pinned versions of all runs, newest first."""
         return latest_first(map(_without_holder, self.read_files(filter(_gives_names, self._project_files)).values()))
+
+    @cached_property
+    def versions_by_name(self) -> dict[str, list[Manifest]]:
+        """The `versions` of each run, by its `Manifest.name`."""
+        grouped: dict[str, list[Manifest]] = {}
+        for version in self.versions:
+            grouped.setdefault(version.name, []).append(version)
+        return grouped
 
     @cached_property
     def earlier(self) -> list[Manifest]:
