@@ -52,7 +52,7 @@ def rare_collections() -> Iterator[None]:
 
 @contextmanager
 def gc_disabled() -> Iterator[None]:
-    """Disable Python's garbage collector, which would repeatedly scan a plan's millions of objects for nothing."""
+    """Disable Python's garbage collector, which would scan the many objects of a plan or an import for nothing."""
     enabled = gc.isenabled()
     gc.disable()
     try:

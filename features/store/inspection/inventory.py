@@ -21,15 +21,17 @@ class Inventory:
         self._store = store
         self._stored = {kind: set(compress(keys[kind], mask)) for kind, mask in store.all_present(keys).items()}
         self._untrained: dict[str, bool | None] = {}
+        self._counts: dict[int, int] = {}  # runs share their equal columns
 
     def has(self, name: str, key: str) -> bool:
         """Return whether an artifact is stored. `name` is its kind, or that of a variant such as `flow-raft`."""
         return key in self._stored[kind_of(name)]
 
-    def stored(self, name: str, column: Mapping[str, str]) -> list[str]:
-        """Return the keys of a column whose artifacts are stored."""
-        stored = self._stored[kind_of(name)]
-        return [key for key in column.values() if key in stored]
+    def count(self, name: str, column: Mapping[str, str]) -> int:
+        """Count the entries of one of the `columns` whose artifacts are stored."""
+        if id(column) not in self._counts:
+            self._counts[id(column)] = sum(map(self._stored[kind_of(name)].__contains__, column.values()))
+        return self._counts[id(column)]
 
     def is_untrained(self, name: str, column: Mapping[str, str]) -> bool:
         """Return whether an untrained network computed a feature. Its artifacts share a recipe, so one is checked."""

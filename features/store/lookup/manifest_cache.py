@@ -12,6 +12,7 @@ from features.store.runs.versions import candidate_files, current_versions
 from features.store.sharing.remote import RemoteStore
 from features.store.store import Store
 from features.utils.readers.safe_read import read_each
+from features.utils.startup import gc_disabled
 
 
 class ManifestCache:
@@ -51,6 +52,7 @@ class ManifestCache:
         latest = {candidates[name].name: name for name in sorted(old, key=lambda name: run_time(candidates[name]))}
         return candidates | {name: self._with_time(candidates[name], files[name], run) for run, name in latest.items()}
 
+    @gc_disabled()
     def read_runs(self, files: Mapping[str, Store | RemoteStore]) -> dict[str, Manifest]:
         """Read the current version of each run, by file name."""
         key = tuple(files.items())
