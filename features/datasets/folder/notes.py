@@ -116,8 +116,8 @@ def frame_label_notes(
 
 def video_label_notes(videos: Sequence[Video], labels: FolderFrameLabels, trains_on_test: bool) -> list[str]:
     """Summarise the video-level labels and their effect on training and evaluation."""
-    by_video, framed = labels.split.video_labels, labels.sources or {}
-    if not framed and not by_video:
+    by_video = labels.split.video_labels
+    if not labels.sources and not by_video:
         return []
     below_root = {video: label for video, label in by_video.items() if video in labels.files.paths}
     notes = label_summary(below_root)
@@ -127,14 +127,21 @@ def video_label_notes(videos: Sequence[Video], labels: FolderFrameLabels, trains
             "results say nothing about new videos; to hold videos out, use train/ and test/"
         )
     notes += one_class_note([video for video in videos if video.split == "train" or trains_on_test])
-    test = (video for video in videos if video.split == "test" and video.id not in framed)
+    return notes + _unframed_notes(videos, labels)
+
+
+def _unframed_notes(videos: Sequence[Video], labels: FolderFrameLabels) -> list[str]:
+    """Say how the test videos without frame labels are evaluated."""
+    framed = labels.sources or {}
+    test = [video for video in videos if video.split == "test" and video.id not in framed]
+    notes = []
     if coarse := [video.id for video in test if video.annotation and video.annotation.abnormal]:
         listed = join_first(coarse, MAX_LISTED)
         scored = labels.files.options.scored
         notes.append(f"abnormal {scored} videos without frame labels count only in the video-level AUC: {listed}")
     if any(isinstance(source, IntervalLabels) for source in framed.values()):
-        known = {*framed, *by_video, *labels.unreadable}
-        if absent := [video.id for video in videos if video.split == "test" and video.id not in known]:
+        known = {*labels.split.video_labels, *labels.unreadable}
+        if absent := [video.id for video in test if video.id not in known]:
             advice = f'list normal ones in {INTERVALS_FILE} with "abnormal": []'
             notes.append(f"videos without labels are not evaluated: {join_first(absent, MAX_LISTED)}; {advice}")
     return notes

@@ -52,19 +52,7 @@ def filter_by_config(runs: Sequence[Manifest], wanted: RunName) -> list[Manifest
 
     Raises StoreError if there is none, unless only legacy manifests exist, whose config is unknown.
     """
-
-    def has_file(run: Manifest) -> bool:
-        without_module = run.identity.file.partition(" module=")[0]  # of a workflow that imports this one twice
-        return any(is_file_of(wanted.file, file, run) for file in (run.config, without_module))
-
-    of_file = [run for run in runs if not wanted.file or has_file(run)]
-    selected = [run for run in of_file if run.config is not None and {*wanted.results} <= {*run.identity.results}]
-    if not wanted.results:  # `run VIDEOS --config clips=i3d` is only named after the default file
-        selected = [run for run in selected if not run.videos] or selected
-    if not selected:  # a generated file stands for the run that it was last written for
-        generated = [run for run in runs if is_file_of(wanted.config, run.generated, run)]
-        selected = list({(run.project, *run.datasets): run for run in reversed(generated)}.values())
-
+    selected = _with_overrides(runs, wanted) or _last_generated_as(runs, wanted.config)
     names = dict.fromkeys(str(run.identity) for run in runs if run.config is not None)
     if names and not selected:
         config = wanted.config.strip()
@@ -73,6 +61,25 @@ def filter_by_config(runs: Sequence[Manifest], wanted: RunName) -> list[Manifest
             f"the store has no manifest for the config {config!r}{_spelling_hint(config, names)}; {advice}"
         )
     return selected
+
+
+def _with_overrides(runs: Sequence[Manifest], wanted: RunName) -> list[Manifest]:
+    def has_file(run: Manifest) -> bool:
+        without_module = run.identity.file.partition(" module=")[0]  # of a workflow that imports this one twice
+        return any(is_file_of(wanted.file, file, run) for file in (run.config, without_module))
+
+    of_file = [run for run in runs if not wanted.file or has_file(run)]
+    selected = [run for run in of_file if run.config is not None and {*wanted.results} <= {*run.identity.results}]
+    if wanted.results:
+        return selected
+    # `run VIDEOS --config clips=i3d` is only named after the default file.
+    return [run for run in selected if not run.videos] or selected
+
+
+def _last_generated_as(runs: Sequence[Manifest], file: str) -> list[Manifest]:
+    """A generated file stands for the run that it was last written for."""
+    generated = [run for run in runs if is_file_of(file, run.generated, run)]
+    return list({(run.project, *run.datasets): run for run in reversed(generated)}.values())
 
 
 def _spelling_hint(config: Path | str, names: Iterable[str]) -> str:

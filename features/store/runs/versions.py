@@ -3,7 +3,7 @@
 That is the file with the run's name. The files of version 1 have other names, so they are grouped by their content.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 
 from features.store.manifest import Manifest, is_pin
@@ -62,27 +62,33 @@ def with_effective_names(manifests: Mapping[str, Manifest]) -> dict[str, Manifes
 def _with_recovered_names(manifests: Mapping[str, Manifest]) -> Mapping[str, Manifest]:
     """Complete the names in manifests of version 1 with what only a comparison of them shows."""
     old = sorted((name for name, run in manifests.items() if run.former_id), key=lambda name: -manifests[name].time)
-    runs = [manifests[name] for name in old]
-    direct = {config_and_dataset(run): run for run in reversed(runs) if not run.generated}
-    folders = {run.former_id: run.videos for run in reversed(runs)}
-    without_folder = [run for run in runs if run.identity.root and not run.folder]
+    runs = _OldRuns([manifests[name] for name in old])
+    return {**manifests, **{name: runs.recover(manifests[name]) for name in old}}
 
-    def recover(run: Manifest) -> Manifest:
+
+class _OldRuns:
+    """Manifests of version 1, with the latest first."""
+
+    def __init__(self, runs: Sequence[Manifest]) -> None:
+        self._direct = {config_and_dataset(run): run for run in reversed(runs) if not run.generated}
+        self._folders = {run.former_id: run.videos for run in reversed(runs)}
+        self._without_folder = [run for run in runs if run.identity.root and not run.folder]
+
+    def recover(self, run: Manifest) -> Manifest:
+        """Return one of the runs under the name that it would get today."""
         name = run.identity
         if run.videos:  # a move of the folder left no record
-            return run.renamed(name._replace(videos=folders[run.former_id] or run.videos))
-        if run.generated and not run.data_digest and (own := direct.get(config_and_dataset(run))):
+            return run.renamed(name._replace(videos=self._folders[run.former_id] or run.videos))
+        if run.generated and not run.data_digest and (own := self._direct.get(config_and_dataset(run))):
             return run.renamed(name._replace(data=name.data or _recovered_overrides(run, own)))
-        moved = (later for later in without_folder if later.time > run.time and _is_unrecorded_move(later, run))
+        moved = (later for later in self._without_folder if _is_unrecorded_move(later, run))
         return run.renamed(later.identity) if name.root and (later := next(moved, None)) else run
-
-    return {**manifests, **dict(zip(old, map(recover, runs), strict=True))}
 
 
 def _is_unrecorded_move(later: Manifest, run: Manifest) -> bool:
     """0.8.0 recorded no folders and no moves. Of two folders with the same content, it kept the later one."""
     is_same_run = later.project == run.project and later.identity.without_root == run.identity.without_root
-    return is_same_run and found_the_same(later, run)
+    return is_same_run and later.time > run.time and found_the_same(later, run)
 
 
 def _recovered_overrides(run: Manifest, own: Manifest) -> frozenset[str]:
