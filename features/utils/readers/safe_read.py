@@ -9,7 +9,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import fields
 from errno import EINVAL
-from functools import cache
 from pathlib import Path
 from typing import Any
 from zipfile import BadZipFile
@@ -86,13 +85,8 @@ def read_each[Location, Record](places: Iterable[Location], read: Callable[[Loca
 
 def from_record[Record](kind: type[Record], found: Mapping[str, Any]) -> Record:
     """Build a dataclass from a stored record, ignoring unknown fields so that later versions can add some."""
-    field_names = _field_names(kind)
+    field_names = {each.name for each in fields(kind)}  # type: ignore[arg-type]
     return kind(**{name: value for name, value in found.items() if name in field_names})
-
-
-@cache
-def _field_names(kind: Any) -> frozenset[str]:
-    return frozenset(each.name for each in fields(kind))
 
 
 def is_transient(error: Exception) -> bool:
