@@ -1,14 +1,17 @@
 """The trials that ran before an edit of their config. Beside its own run, they differ in more than their overrides."""
 
+import re
 from collections.abc import Sequence
 
 from features.evaluate.caveats import TRIAL_BEFORE_EDIT
 from features.report.results.caveats.label_sets import with_caveat
 from features.report.runs.rows import StoredRun
-from features.store.inspection.recipe_diff import flatten
+from features.store.inspection.recipe_diff import diff_mappings
 from features.store.lookup.selected_manifests import RunSelection
 from features.store.manifest import Manifest
 from features.store.runs.times import run_time
+
+_OPTION = re.compile(r"(\w+)(?:=|: )")  # as in `models.peak.at=2` and `models=[{at: 2}]`
 
 
 def mark_outdated_trials(selection: RunSelection, runs: Sequence[StoredRun]) -> list[StoredRun]:
@@ -25,10 +28,20 @@ def _precedes_edit(selection: RunSelection, trial: Manifest) -> bool:
     # The times alone do not tell, because a trial may be the first run after the edit.
     versions = selection.versions_by_name.get(own.name, [own])
     before = next((each for each in versions if each.time <= run_time(trial)), versions[-1])
-    return before.recipes != own.recipes and not (_settings(before) - _settings(own)).isdisjoint(_settings(trial))
+    if before.recipes == own.recipes:
+        return False
+    overridden = _OPTION.findall(" ".join(trial.overrides))
+    unchanged = _changed_paths(before, own, trial) - _changed_paths(before, trial, own)
+    return any(path.rpartition(".")[2] not in overridden for path in unchanged)
 
 
-def _settings(run: Manifest) -> set[tuple[str, str]]:
-    """Return the path and the value of each parameter of a run's recipes, which include the digests of user code."""
-    recipes = {"features": run.feature_recipes, "models": run.frozen.get("models", {})}
-    return {(path, repr(value)) for path, value in flatten(recipes)}
+def _changed_paths(before: Manifest, after: Manifest, other: Manifest) -> set[str]:
+    """Return the parameters that differ, among the recipes that all three runs have. They include digests of code."""
+    recipes = [run.feature_recipes | _model_recipes(run) for run in (before, after, other)]
+    shared = recipes[0].keys() & recipes[1].keys() & recipes[2].keys()
+    old, new = ({name: each[name] for name in shared} for each in recipes[:2])
+    return {difference.path for difference in diff_mappings(old, new)}
+
+
+def _model_recipes(run: Manifest) -> dict[str, object]:
+    return {f"models.{label}": recipe for label, recipe in run.frozen.get("models", {}).items()}

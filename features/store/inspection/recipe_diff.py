@@ -116,7 +116,7 @@ def diff_metadata(kin: Mapping[str, Any], this: Mapping[str, Any]) -> tuple[Reci
 
 def diff_mappings(kin: Mapping[str, Any], this: Mapping[str, Any]) -> tuple[RecipeDifference, ...]:
     """Return the differences between two nested mappings."""
-    before, after = dict(flatten(kin)), dict(flatten(this))
+    before, after = dict(_flatten(kin)), dict(_flatten(this))
     paths = list(dict.fromkeys([*before, *after]))
     pairs = ((path, before.get(path, ABSENT), after.get(path, ABSENT)) for path in paths)
     return tuple(RecipeDifference(*pair) for pair in pairs if pair[1] != pair[2])
@@ -133,11 +133,11 @@ def _identity(meta: Mapping[str, Any], plugins: Defaults) -> dict[str, Any]:
     return {**recipe, "inputs": meta["inputs"]}
 
 
-def flatten(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
+def _flatten(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
     """Flatten nested mappings into (path, value) pairs. Each entry of an input list gets its own path."""
     if isinstance(value, Mapping) and value:
         for name, entry in value.items():
-            yield from flatten(entry, f"{path}.{name}" if path else str(name))
+            yield from _flatten(entry, f"{path}.{name}" if path else str(name))
     elif isinstance(value, list) and path.startswith("inputs."):
         # Input order does not affect the key, so the path holds the entry rather than its position.
         yield from ((f"{path}[{entry[:12]}]", entry) for entry in value)
