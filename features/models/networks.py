@@ -11,7 +11,14 @@ from torch import Tensor, nn
 from features.extract.runtime.precision import warn_of_emulated_bfloat16
 from features.models.bags import Bags
 from features.models.base import ClipModelRecipe, ProgressCallback
-from features.models.training import CheckpointPaths, StepLossFn, TrainingSchedule, read_state, train_steps
+from features.models.training import (
+    CheckpointPaths,
+    FixedShapeLosses,
+    StepLossFn,
+    TrainingSchedule,
+    read_state,
+    train_steps,
+)
 from features.store.arrays.specs import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 
@@ -33,7 +40,7 @@ def train_on_bags(
     recipe: ClipModelRecipe,
     steps: int,
     network: nn.Module,
-    losses_of: StepLossFn,
+    losses_of: StepLossFn | FixedShapeLosses,
     resume: Path,
     out: ArtifactWriter,
     progress: ProgressCallback,

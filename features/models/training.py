@@ -22,6 +22,7 @@ from torch.utils import deterministic
 from features.errors import ConfigError, FeaturesError
 from features.extract.runtime.devices import deterministic_float32
 from features.models.base import ProgressCallback
+from features.models.cuda_graphs import GraphedBackward
 from features.models.history import loss_history
 from features.models.progress import report_fraction, report_values
 from features.utils.files.atomic import atomic_write
@@ -35,6 +36,18 @@ OPTIMISER_PREFIX = "optimiser."
 DETERMINISTIC_SETTINGS: Any = deterministic  # typed as Any because mypy cannot see its attribute
 
 StepLossFn = Callable[[int], Tensor]
+
+
+@dataclass(frozen=True)
+class FixedShapeLosses:
+    """A `StepLossFn` in two parts, for batches of one shape. A GPU replays the second part from a CUDA graph.
+
+    sample   maps a 0-based step to the arrays of its batch
+    compute  maps these, as tensors on the network's device, to the losses; see `GraphedBackward` for its limits
+    """
+
+    sample: Callable[[int], Sequence[np.ndarray]]
+    compute: Callable[..., Tensor]
 
 
 @dataclass(frozen=True)
@@ -135,7 +148,11 @@ def deterministic_mode(device: torch.device, precision: str = "float32") -> Iter
 
 
 def train_steps(
-    network: nn.Module, losses_of: StepLossFn, schedule: TrainingSchedule, state: CheckpointPaths, say: ProgressCallback
+    network: nn.Module,
+    losses_of: StepLossFn | FixedShapeLosses,
+    schedule: TrainingSchedule,
+    state: CheckpointPaths,
+    say: ProgressCallback,
 ) -> TrainingResult:
     """Train a network on its device with Adam, resuming from the checkpoint if there is one.
 
@@ -172,10 +189,14 @@ class _Trainer:
     """
 
     def __init__(
-        self, network: nn.Module, losses_of: StepLossFn, schedule: TrainingSchedule, state: CheckpointPaths
+        self,
+        network: nn.Module,
+        losses_of: StepLossFn | FixedShapeLosses,
+        schedule: TrainingSchedule,
+        state: CheckpointPaths,
     ) -> None:
         self._network = network
-        self._losses_of = losses_of
+        self._backward = _with_gradients(network, losses_of)
         self._schedule = schedule
         self._state = state
 
@@ -229,16 +250,42 @@ class _Trainer:
     def _train_step(self) -> Tensor:
         """Take one optimiser step, seeded by its index so that resuming is reproducible; return the losses."""
         seed = np.random.SeedSequence([self._schedule.seed, self.steps]).generate_state(1)[0]
-        gpus = [self.device] if self.device.type == "cuda" else []
-        with torch.random.fork_rng(devices=gpus):
-            torch.manual_seed(int(seed))
-            losses = self._losses_of(self.steps)
+        with _seeded(int(seed), self.device):
+            losses = self._backward(self.steps)
 
-        self._optimiser.zero_grad(set_to_none=True)
-        torch.autograd.backward(losses[0])
         self._optimiser.step()
         self.steps += 1
+        return losses
+
+
+def _with_gradients(network: nn.Module, losses_of: StepLossFn | FixedShapeLosses) -> StepLossFn:
+    """Return a function that also sets the network's gradients to those of the total loss."""
+
+    def backward(losses: Tensor) -> Tensor:
+        network.zero_grad(set_to_none=True)
+        torch.autograd.backward(losses[0])
         return losses.detach()
+
+    if not isinstance(losses_of, FixedShapeLosses):
+        return lambda step: backward(losses_of(step))
+
+    graphed = GraphedBackward(lambda *batch: backward(losses_of.compute(*batch)), network.parameters())
+    return lambda step: graphed(*losses_of.sample(step))
+
+
+@contextmanager
+def _seeded(seed: int, device: torch.device) -> Iterator[None]:
+    """Seed the generators of the CPU and of `device` within the context.
+
+    `torch.manual_seed` would also record a traceback for each unused backend, which takes as long as a GPU's step.
+    """
+    gpus = [device] if device.type == "cuda" else []
+    with torch.random.fork_rng(devices=gpus):
+        torch.default_generator.manual_seed(seed)
+        if gpus:
+            with torch.cuda.device(device):
+                torch.cuda.manual_seed(seed)
+        yield
 
 
 class TrainingCheckpoint(NamedTuple):
@@ -306,10 +353,14 @@ def _strip_prefix(tensors: Mapping[str, Tensor], prefix: str) -> dict[str, Tenso
 
 
 def adam_state(network: nn.Module, optimiser: torch.optim.Optimizer) -> dict[str, Tensor]:
-    """Return Adam's state, keyed by state name and parameter, as in `exp_avg.classifier.weight`."""
+    """Return Adam's state, keyed by state name and parameter, as in `exp_avg.classifier.weight`.
+
+    A parameter that has had no gradient has no state.
+    """
     return {
         f"{kind}.{name}": optimiser.state[parameter][kind]
         for name, parameter in network.named_parameters()
+        if parameter in optimiser.state
         for kind in ADAM_MOMENTS
     }
 
@@ -317,6 +368,9 @@ def adam_state(network: nn.Module, optimiser: torch.optim.Optimizer) -> dict[str
 def restore_adam_state(network: nn.Module, optimiser: torch.optim.Optimizer, saved: Mapping[str, Tensor]) -> None:
     """Restore Adam's state from the result of `adam_state`."""
     for name, parameter in network.named_parameters():
+        if f"step.{name}" not in saved:
+            continue
+
         state: dict[str, Tensor] = {}
         for kind in ADAM_MOMENTS:
             value = saved[f"{kind}.{name}"]

@@ -83,7 +83,11 @@ def test_arnets_row_numbers_select_its_batch():
 @pytest.mark.parametrize(("free", "row_bytes"), [(2**30, 8), (0, 4 * 16)], ids=["numbers", "features"])
 @pytest.mark.parametrize(
     ("recipe", "rows", "other_bytes"),
-    [(ArNetRecipe(epochs=1, sample_size=2), 4 * 300, 4 * 9), (RtfmRecipe(steps=4, sample_size=2), 4 * 32, 0)],
+    [
+        # The mask of the padding, the index and target of each top score, and the indices of the normal videos.
+        (ArNetRecipe(epochs=1, sample_size=2), 4 * 300, 4 * 300 + 4 * 75 * (8 + 4) + 2 * 8),
+        (RtfmRecipe(steps=4, sample_size=2), 4 * 32, 0),
+    ],
     ids=["arnet", "rtfm"],
 )
 def test_bytes_sent_per_step(recipe, rows, other_bytes, free, row_bytes, store, tmp_path):

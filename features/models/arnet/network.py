@@ -7,6 +7,7 @@ from torch import Tensor, nn
 from torch.nn import functional
 
 from features.models.arnet.recipe import ArNetRecipe
+from features.models.cuda_graphs import upload
 from features.models.networks import autocast, init_xavier
 
 
@@ -47,12 +48,13 @@ class SingleClipNetwork(ArNetwork):
 
     def forward_padded(self, clips: Tensor, lengths: Tensor) -> Tensor:
         """Like `forward`, but apply the linear layer to one row of zeros instead of all the padding after `lengths`."""
-        real = torch.arange(clips.shape[1], device=clips.device) < lengths[:, None]
+        is_real = torch.arange(clips.shape[1]) < lengths[:, None]  # on the host, which must know the count
+        real = upload(is_real.nonzero(), clips.device).unbind(1)
         with autocast(self.precision, clips.device):
             rows = self.represent(clips[real])
             padding = self.represent(clips.new_zeros(1, 1, clips.shape[2]))
 
-        represented = padding.expand(clips.shape).index_put((real,), rows)
+        represented = padding.expand(clips.shape).index_put(real, rows)
         return self._classify(represented)
 
 

@@ -9,6 +9,7 @@ from torch import Tensor
 
 from features.extract.runtime.offload import may_lack_memory
 from features.models.base import ProgressCallback
+from features.models.cuda_graphs import upload
 from features.utils.text.formatting import format_size
 
 UPLOAD_BYTES = 64 * 2**20
@@ -56,7 +57,7 @@ class ResidentRows:
 
     def gather(self, numbers: np.ndarray) -> Tensor:
         """Return the rows with these numbers, which are int64 of any shape. -1 gives a row of zeros."""
-        return self._copy[torch.from_numpy(numbers).to(self._device, non_blocking=True)]
+        return self._copy[upload(torch.from_numpy(numbers), self._device)]
 
     def _upload_if_small(self) -> None:
         rows = self._rows

@@ -24,7 +24,7 @@ from features.models.lad.network import MAP_SIZE, LadNetwork
 from features.models.lad.recipe import LadRecipe
 from features.models.lad.sampling import LadSampler, max_over_windows, read_labels, score_frame_ranges, window_clips
 from features.models.networks import load_networks, train_on_bags
-from features.models.training import build_seeded
+from features.models.training import FixedShapeLosses, build_seeded
 from features.store.artifact import Artifact, ArtifactWriter
 
 SCORING_BATCH_SIZE = 256  # windows
@@ -61,7 +61,7 @@ class Lad(Model[LadRecipe]):
             recipe,
             steps,
             network,
-            losses_of=partial(step_losses, network, sampler, recipe),
+            losses_of=training_losses(network, sampler, recipe),
             resume=resume,
             out=out,
             progress=progress,
@@ -94,22 +94,31 @@ class Lad(Model[LadRecipe]):
         out.note(categories=categories, window_categories=window_categories)
 
 
+def training_losses(network: LadNetwork, sampler: LadSampler, recipe: LadRecipe) -> FixedShapeLosses:
+    """Return the sampling of a step's batch, and the computation of its losses, (3,)."""
+
+    def sample(step: int) -> tuple[np.ndarray, ...]:
+        batch = sampler.batch(step)
+        return batch.clips, batch.classes, batch.labels
+
+    def compute(clips: Tensor, classes: Tensor, labels: Tensor) -> Tensor:
+        logits, scores = network(clips)
+        return compute_losses(logits, scores, classes, labels, recipe)
+
+    return FixedShapeLosses(sample, compute)
+
+
 def step_losses(network: LadNetwork, sampler: LadSampler, recipe: LadRecipe, step: int) -> Tensor:
     """Sample the batch for `step` and compute its losses, (3,)."""
-    batch = sampler.batch(step)
+    losses = training_losses(network, sampler, recipe)
     device = network.fc_down.weight.device
-    clips = torch.from_numpy(batch.clips).to(device)
-    classes = torch.from_numpy(batch.classes)
-    labels = torch.from_numpy(batch.labels)
-
-    logits, scores = network(clips)
-    return compute_losses(logits, scores, classes, labels, recipe)
+    return losses.compute(*(torch.from_numpy(array).to(device) for array in losses.sample(step)))
 
 
 def compute_losses(logits: Tensor, scores: Tensor, classes: Tensor, labels: Tensor, recipe: LadRecipe) -> Tensor:
     """Compute the total loss, the cross-entropy of the classes (n,) and the smooth L1 loss of the scores, (3,)."""
-    class_loss = functional.cross_entropy(logits, classes.to(logits.device))
-    score_loss = functional.smooth_l1_loss(scores, labels.to(scores.device))
+    class_loss = functional.cross_entropy(logits, classes)
+    score_loss = functional.smooth_l1_loss(scores, labels)
     total = recipe.class_weight * class_loss + recipe.score_weight * score_loss
     return torch.stack([total, class_loss, score_loss])
 

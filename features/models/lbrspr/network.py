@@ -8,6 +8,7 @@ from collections import OrderedDict
 
 import torch
 from torch import Tensor, nn
+from torch.nn import functional
 
 from features.extract.runtime.devices import deterministic_float32
 from features.models.networks import Precision, autocast
@@ -22,9 +23,47 @@ def named_sequential(**layers: nn.Module) -> nn.Sequential:
     return nn.Sequential(OrderedDict(layers))
 
 
+class DoubleConvolution(nn.Sequential):
+    """Twice a convolution, batch norm and ReLU. With `folds_bias`, batch norm applies the convolution's bias."""
+
+    folds_bias = False
+
+    def forward(self, maps: Tensor) -> Tensor:
+        """Apply the layers to (n, channels, height, width)."""
+        if not self.folds_bias:
+            for layer in self:
+                maps = layer(maps)
+            return maps
+
+        for start in (0, 3):
+            maps = _convolve_and_normalise(self[start], self[start + 1], maps).relu_()
+        return maps
+
+
+def _convolve_and_normalise(conv: nn.Module, norm: nn.Module, maps: Tensor) -> Tensor:
+    """Compute `norm(conv(maps))`, but subtract the bias from the running mean instead of adding it to the maps.
+
+    On a GPU, the bias and its gradient each take a pass over the maps. Batch norm cancels it, so that gradient is zero.
+    """
+    assert isinstance(conv, nn.Conv2d) and isinstance(norm, nn.BatchNorm2d)
+    assert conv.bias is not None and norm.momentum is not None
+    assert norm.running_mean is not None and norm.num_batches_tracked is not None
+    bias = conv.bias.detach()
+    mean = norm.running_mean - bias
+
+    maps = functional.conv2d(maps, conv.weight, padding=conv.padding)
+    maps = functional.batch_norm(
+        maps, mean, norm.running_var, norm.weight, norm.bias, norm.training, norm.momentum, norm.eps
+    )
+    if norm.training:
+        torch.add(mean, bias, out=norm.running_mean)
+        norm.num_batches_tracked += 1
+    return maps
+
+
 def double_conv(channels_in: int, channels_out: int) -> nn.Sequential:
     """Build two 3x3 convolutions with bias, each followed by batch norm and ReLU."""
-    layers = nn.Sequential(
+    layers = DoubleConvolution(
         nn.Conv2d(channels_in, channels_out, 3, padding=1),
         nn.BatchNorm2d(channels_out),
         nn.ReLU(inplace=True),
@@ -95,16 +134,26 @@ class AutoEncoderRunner:
         self.network = network.to(memory_format=torch.channels_last).train()
         self._precision = precision
 
+        for layers in network.modules():
+            if isinstance(layers, DoubleConvolution):
+                layers.folds_bias = device.type == "cuda"
+
     def train_errors(self, frames: Tensor, flow: Tensor | None) -> CubeErrors:
         """Compute the frame and flow errors (n,) with gradients. The flow error is None without `flow`."""
-        with autocast(self._precision, self.device):
-            reconstructed = self.network.raw_ae(frames)
-            predicted = None if flow is None else self.network.of_ae(frames)
+        return self.frame_errors(frames), self.flow_errors(frames, flow)
 
-        frame_errors = cube_errors(reconstructed.float(), frames)
-        if predicted is None or flow is None:
-            return frame_errors, None
-        return frame_errors, cube_errors(predicted.float(), flow)
+    def frame_errors(self, frames: Tensor) -> Tensor:
+        """Compute the errors (n,) of the reconstructed frames."""
+        return self._errors(self.network.raw_ae, frames, target=frames)
+
+    def flow_errors(self, frames: Tensor, flow: Tensor | None) -> Tensor | None:
+        """Compute the errors (n,) of the predicted flow, or return None without `flow`."""
+        return None if flow is None else self._errors(self.network.of_ae, frames, target=flow)
+
+    def _errors(self, autoencoder: nn.Module, frames: Tensor, target: Tensor) -> Tensor:
+        with autocast(self._precision, self.device):
+            out = autoencoder(frames)
+        return cube_errors(out.float(), target)
 
     @torch.no_grad()
     def eval_errors(self, frames: Tensor, flow: Tensor | None) -> CubeErrors:

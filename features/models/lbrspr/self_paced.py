@@ -6,7 +6,7 @@ import torch
 from torch import Tensor
 
 
-def self_paced_thresholds(scores: Tensor, step: int, shrink_rate: float) -> tuple[Tensor, Tensor]:
+def self_paced_thresholds(scores: Tensor, step: int | Tensor, shrink_rate: float) -> tuple[Tensor, Tensor]:
     """Compute the self-paced thresholds l1 = mu + sd and l2 = max(mu + (4 - t r) sd, l1), as scalar tensors.
 
     mu and sd are the mean and sample standard deviation of the batch's errors, t is `step`, the number of earlier
@@ -21,7 +21,7 @@ def self_paced_thresholds(scores: Tensor, step: int, shrink_rate: float) -> tupl
     return low, torch.maximum(high, low)
 
 
-def self_paced_weights(scores: Tensor, step: int, shrink_rate: float, mode: str = "mixture") -> Tensor:
+def self_paced_weights(scores: Tensor, step: int | Tensor, shrink_rate: float, mode: str = "mixture") -> Tensor:
     """Compute each cube's self-paced loss weight, float32 (n,) in 0..1, from its error s in `scores` (n,).
 
     A batch of one cube gets weight 1: as in the reference code, comparisons with NaN thresholds are false.

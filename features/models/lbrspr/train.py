@@ -11,6 +11,7 @@ from torch import Tensor
 
 from features.errors import FeaturesError
 from features.models.base import ProgressCallback
+from features.models.cuda_graphs import GraphedBackward, run_concurrently
 from features.models.lbrspr.network import (
     FLOW_CHANNELS,
     PATCH_SIZE,
@@ -20,7 +21,7 @@ from features.models.lbrspr.network import (
     CubeErrors,
 )
 from features.models.lbrspr.recipe import LbrsprRecipe
-from features.models.lbrspr.samples import CubeSamples
+from features.models.lbrspr.samples import CubeSamples, scale_cubes
 from features.models.lbrspr.self_paced import self_paced_weights
 from features.models.progress import report_fraction, report_values
 from features.models.training import (
@@ -101,28 +102,47 @@ def _weighted_mse(errors: Tensor, weights: Tensor | None, channels: int) -> Tens
     return errors.sum() / (len(errors) * channels * PATCH_SIZE**2)
 
 
-def train_step(
-    engine: AutoEncoderRunner,
-    optimiser: torch.optim.Optimizer,
-    frames: Tensor,
-    flow: Tensor | None,
-    step: int | None,
-    recipe: LbrsprRecipe,
+def compute_gradients(
+    engine: AutoEncoderRunner, frames: Tensor, flow: Tensor | None, step: int | Tensor | None, recipe: LbrsprRecipe
 ) -> Tensor:
-    """Take one optimisation step. `step` counts the earlier weighted batches; None disables self-paced weights."""
+    """Return the `batch_losses`, and set the network's gradients.
+
+    `step` counts the earlier weighted batches; None disables self-paced weights.
+    """
+    flow_errors, weighted = run_concurrently(
+        lambda: engine.flow_errors(frames, flow),
+        lambda: _frame_errors_and_weights(engine, frames, step, recipe),
+        engine.device,
+    )
+    frame_errors, weights = weighted
+
+    losses = batch_losses((frame_errors, flow_errors), weights, recipe)
+    total = losses[2]
+
+    engine.network.zero_grad(set_to_none=True)
+    torch.autograd.backward(total)
+    return losses.detach()
+
+
+def _frame_errors_and_weights(
+    engine: AutoEncoderRunner, frames: Tensor, step: int | Tensor | None, recipe: LbrsprRecipe
+) -> tuple[Tensor, Tensor | None]:
+    """Compute the frame errors (n,) with gradients, and the self-paced weights (n,) unless `step` is None."""
     weights = None
     if step is not None:
         scores, _ = engine.eval_errors(frames, None)
         weights = self_paced_weights(scores, step, recipe.shrink_rate, recipe.self_paced)
+    return engine.frame_errors(frames), weights
 
-    errors = engine.train_errors(frames, flow)
-    losses = batch_losses(errors, weights, recipe)
-    total = losses[2]
 
-    optimiser.zero_grad(set_to_none=True)
-    torch.autograd.backward(total)
-    optimiser.step()
-    return losses.detach()
+def build_backward(engine: AutoEncoderRunner, recipe: LbrsprRecipe) -> GraphedBackward:
+    """Return `compute_gradients` as a function of the stored frames, flow and factors, and the self-paced step."""
+
+    def backward(frames: Tensor, flow: Tensor | None, factors: Tensor, step: int | Tensor | None) -> Tensor:
+        frames, flow = scale_cubes(frames, flow, factors)
+        return compute_gradients(engine, frames, flow, step, recipe)
+
+    return GraphedBackward(backward, engine.network.parameters())
 
 
 def train_block(
@@ -143,6 +163,7 @@ def train_block(
     """
     engine = AutoEncoderRunner(init_random(recipe, block), device, recipe.precision)
     optimiser = torch.optim.Adam(engine.network.parameters(), lr=recipe.learning_rate, fused=True)
+    backward = build_backward(engine, recipe)
     path, identity = checkpoint
 
     with deterministic_mode(device, recipe.precision):
@@ -150,7 +171,7 @@ def train_block(
         for epoch in range(counters.epochs, recipe.epochs):
             started = time.monotonic()
             batches = list(iter_batches(rows, recipe, block, epoch))
-            losses = _train_epoch(engine, optimiser, samples, batches, counters, recipe, say)
+            losses = _train_epoch(backward, optimiser, samples, batches, counters, recipe, say)
             if not np.isfinite(losses).all():
                 raise FeaturesError(f"lbrspr: the loss of epoch {epoch + 1} is not finite; lower learning_rate")
 
@@ -180,7 +201,7 @@ def _resume(network: AutoEncoders, optimiser: torch.optim.Optimizer, path: Path,
 
 
 def _train_epoch(
-    engine: AutoEncoderRunner,
+    backward: GraphedBackward,
     optimiser: torch.optim.Optimizer,
     samples: CubeSamples,
     steps: list[np.ndarray],
@@ -192,9 +213,10 @@ def _train_epoch(
     weighted = counters.epochs >= recipe.warmup
     losses: list[Tensor] = []
     reported = time.monotonic()
-    for frames, flow in samples.batches(steps, engine.device):
+    for cubes in samples.parts(steps):
         self_paced_step = counters.steps if weighted else None
-        losses.append(train_step(engine, optimiser, frames, flow, self_paced_step, recipe))
+        losses.append(backward(cubes.frames, cubes.flow, cubes.factors, self_paced_step))
+        optimiser.step()
         if weighted:
             counters.steps += 1
 

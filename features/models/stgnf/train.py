@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Iterator, Mapping
+from functools import partial
 from pathlib import Path
 
 import numpy as np
@@ -10,6 +11,7 @@ from torch import Tensor, nn
 
 from features.errors import FeaturesError
 from features.models.base import ProgressCallback
+from features.models.cuda_graphs import GraphedBackward
 from features.models.progress import report_fraction, report_values
 from features.models.stgnf.network import NormalisingFlow, bits_per_dim
 from features.models.stgnf.recipe import StgnfRecipe
@@ -37,10 +39,17 @@ class FlatAdamax:
 
     def step(self, loss: Tensor, learning_rate: float) -> None:
         """Take one optimisation step on `loss`."""
+        self.backward(loss)
+        self.update(learning_rate)
+
+    def backward(self, loss: Tensor) -> None:
+        """Set the vector's gradient to the clipped gradient of `loss`."""
         gradients = torch.autograd.grad(loss, self._parameters, allow_unused=True, materialize_grads=True)
         self.vector.grad = torch.cat([gradient.flatten() for gradient in gradients])
         torch.nn.utils.clip_grad_norm_([self.vector], MAX_GRAD_NORM)
 
+    def update(self, learning_rate: float) -> None:
+        """Update the parameters with the vector's gradient."""
         self._adamax.param_groups[0]["lr"] = learning_rate
         self._adamax.step()
 
@@ -85,9 +94,7 @@ def train_network(
     network = build_seeded(recipe.seed, lambda: NormalisingFlow(recipe.seg_len, recipe.K))
     network.to(device).train()
     optimiser = FlatAdamax(network)
-
-    windows = torch.from_numpy(samples.windows)
-    centres = torch.from_numpy(samples.labels * np.float32(recipe.R))  # the mean of each window's prior
+    backward = GraphedBackward(partial(compute_gradients, network, optimiser), [optimiser.vector])
 
     path, identity = checkpoint
     with deterministic_mode(device, recipe.precision):
@@ -99,7 +106,7 @@ def train_network(
 
         for epoch in range(len(losses), recipe.epochs):
             started = time.monotonic()
-            loss = _train_epoch(network, optimiser, windows, centres, recipe, epoch, say)
+            loss = _train_epoch(backward, optimiser, samples, recipe, epoch, say)
             losses.append(loss)
             save_checkpoint(path, identity, network, optimiser.moments(), losses=losses)
 
@@ -109,31 +116,32 @@ def train_network(
     return network.eval(), losses
 
 
+def compute_gradients(network: NormalisingFlow, optimiser: FlatAdamax, windows: Tensor, centres: Tensor) -> Tensor:
+    """Return a batch's loss, and give its gradient to the optimiser. `centres` (n,) are the means of the priors."""
+    loss = bits_per_dim(network(windows), centres).mean()
+    optimiser.backward(loss)
+    return loss
+
+
 def _train_epoch(
-    network: NormalisingFlow,
+    backward: GraphedBackward,
     optimiser: FlatAdamax,
-    windows: Tensor,
-    centres: Tensor,
+    samples: PoseSamples,
     recipe: StgnfRecipe,
     epoch: int,
     progress: ProgressCallback,
 ) -> float:
     """Train for one epoch and return the mean negative log-likelihood, in bits per dimension."""
-    device = optimiser.vector.device
     rate = learning_rate(recipe, epoch)
     reported = time.monotonic()
 
     losses: list[Tensor] = []
-    for rows in iter_batches(len(windows), recipe, epoch):
-        indices = torch.from_numpy(rows)
-        batch = windows[indices].to(device)
-        batch_centres = centres[indices].to(device)
+    for rows in iter_batches(len(samples), recipe, epoch):
+        centres = samples.labels[rows] * np.float32(recipe.R)
+        losses.append(backward(samples.windows[rows], centres))
+        optimiser.update(rate)
 
-        loss = bits_per_dim(network(batch), batch_centres).mean()
-        optimiser.step(loss, rate)
-        losses.append(loss.detach())
-
-        epoch_fraction = min(1.0, len(losses) * recipe.batch_size / len(windows))
+        epoch_fraction = min(1.0, len(losses) * recipe.batch_size / len(samples))
         report_fraction((epoch + epoch_fraction) / recipe.epochs)
         if time.monotonic() - reported > PROGRESS_SECONDS:
             reported = time.monotonic()

@@ -9,7 +9,7 @@ from torch import nn
 
 from features.models.lbrspr.network import AutoEncoderRunner, AutoEncoders
 from features.models.lbrspr.recipe import LbrsprRecipe
-from features.models.lbrspr.train import train_step
+from features.models.lbrspr.train import compute_gradients
 from tests.models.lbrspr import closed_form
 
 pytestmark = pytest.mark.integration
@@ -70,7 +70,8 @@ def test_five_training_steps_match_the_reference(use_flow: bool) -> None:
         if step >= 2:
             errors, _ = engine.eval_errors(frames, None)
             np.testing.assert_allclose(errors.numpy(), golden(use_flow, "train_scores")[step - 2], rtol=5e-2)
-        loss = train_step(engine, optimiser, frames, flow, None if step < 2 else step - 2, recipe)
+        loss = compute_gradients(engine, frames, flow, None if step < 2 else step - 2, recipe)
+        optimiser.step()
         np.testing.assert_allclose(loss.numpy(), expected, rtol=5e-3)
         if step == 0:
             check_gradient_norms(engine.network, golden(use_flow, "grad_norms_step0"))
