@@ -19,11 +19,6 @@ def centred_letterbox(frame: np.ndarray, height: int, width: int) -> tuple[np.nd
     return np.roll(canvas, (top, left), axis=(0, 1)), ratio, np.array([left, top, left, top], np.float32)
 
 
-def unit_rgb_input(canvases: np.ndarray) -> np.ndarray:
-    """Convert uint8 (b, h, w, 3) RGB to float32 (b, 3, h, w) RGB in 0..1."""
-    return np.ascontiguousarray(canvases.transpose(0, 3, 1, 2), np.float32) / np.float32(255)
-
-
 def decode_ultralytics(output: np.ndarray, floor: float) -> np.ndarray:
     """Decode a pre-NMS output (4 + classes, cells) to float32 (k, 6): corners on the canvas, score, label.
 

@@ -244,7 +244,7 @@ def test_input_is_reordered_and_normalised(tmp_path):
     simcc_net(tmp_path / "net.onnx")
     crop = np.zeros((1, 64, 48, 3), np.uint8)
     crop[:] = (30, 60, 90)
-    inputs = estimator(tmp_path, colour="bgr", mean=(90, 50, 30), std=(1, 5, 1)).network._preprocess(crop)
+    inputs = estimator(tmp_path, colour="bgr", mean=(90, 50, 30), std=(1, 5, 1)).network._normalisation.on_host(crop)
     assert inputs.dtype == np.float32
     assert inputs[0, :, 0, 0].tolist() == [0, 2, 0]
 

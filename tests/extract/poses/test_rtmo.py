@@ -92,7 +92,7 @@ def test_input_is_bgr_unless_configured(tmp_path, options, pixel):
     rtmo_net(tmp_path / "net.onnx")
     frame = np.zeros((1, 64, 64, 3), np.uint8)
     frame[..., 0] = 200
-    inputs = backend(tmp_path, **options).network._preprocess(frame)
+    inputs = backend(tmp_path, **options).network._normalisation.on_host(frame)
     assert inputs[0, :, 5, 5].tolist() == pixel
 
 

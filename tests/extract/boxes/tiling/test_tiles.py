@@ -162,9 +162,10 @@ def test_the_tiles_of_a_frame_are_one_batch(shared, monkeypatch):
     extractor = resolve({"preset": "yolo-nano", "tile": 160}, weights=(shared / "weights",)).load(Machine(batch=16))
     extractor.backends[0][0].batch, batches, run = 16, [], onnx.run_padded  # as if its batch size were dynamic
 
-    def record(session, name, images):
+    def record(session, name, images, normalisation):
         batches.append(len(images))
-        return [np.concatenate(each) for each in zip(*(run(session, name, one[None]) for one in images), strict=True)]
+        outputs = (run(session, name, one[None], normalisation) for one in images)
+        return [np.concatenate(each) for each in zip(*outputs, strict=True)]
 
     monkeypatch.setattr(onnx, "run_padded", record)
     video = SimpleNamespace(index=SimpleNamespace(reader="pyav"))
