@@ -46,7 +46,7 @@ from features.extract.clips.preprocessing.view import Resize
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.feature import Extractor, FeatureRecipe, Machine, Progress, VideoInput
 from features.extract.flow.backend import PairBackend, flow_geometry
-from features.extract.flow.raft_network import RaftBackend
+from features.extract.flow.raft_backend import RaftBackend
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.runtime.devices import BATCH_SIZES, set_num_threads

@@ -156,12 +156,12 @@ class LoopedVideo:
             last_block = (len(self.frames) - 1) // self.length * self.length
             self.kept["last"] = self.backend.encode(self.frames[last_block:])[-1]
 
-        flows = []
+        waits = []
         for start in range(0, len(self.frames), self.length):
             encoded = list(self.backend.encode(self.frames[start : start + self.length]))
-            flows.append(self.backend.match([self.kept["last"], *encoded[:-1]], encoded))
+            waits.append(self.backend._start_match([self.kept["last"], *encoded[:-1]], encoded))
             self.kept["last"] = encoded[-1]
-        return flows
+        return [wait() for wait in waits]
 
 
 def cases(settings: Settings, model: str, resolution: str) -> dict[str, Case]:
@@ -173,7 +173,7 @@ def cases(settings: Settings, model: str, resolution: str) -> dict[str, Case]:
     width, height = settings.sizes.frames[resolution]
     batch = peer_batch(settings, height, width)
     block = shipped.load(machine)._block_length(height, width) if settings.on_gpu else 1
-    count = batch * max(2, math.ceil(block / batch))
+    count = 2 * batch * math.ceil(block / batch)  # so that, as in a job, one is prepared while the other runs
     frames = np.stack(list(scene((width, height), count)))
     with_previous = torch.from_numpy(np.concatenate([frames[-1:], frames]))
     kept: dict[str, Any] = {}

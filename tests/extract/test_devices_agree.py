@@ -57,7 +57,9 @@ def test_the_device_agrees_with_the_cpu(
     entry = {"backend": name, **COMMON_OPTIONS.get(kind, {}), **ENTRIES.get((kind, name), {})}
     recipe, machine = find("feature", kind).resolve(entry, context), configure_machine(DEVICE, usable_cores())
     expected = results_on(Machine("cpu", machine.batch), recipe, tmp_path / "cpu")
-    error = relative_error(expected, results_on(machine, recipe, tmp_path / "device"))
+    actual = results_on(machine, recipe, tmp_path / "device")
+    np.testing.assert_equal(results_on(machine, recipe, tmp_path / "again"), actual)
+    error = relative_error(expected, actual)
     speed = frames_per_second(machine, recipe, tmp_path)
     toy = " (toy network)" if name in ("onnx", "rtmo", "transformers") else ""
     with capsys.disabled():

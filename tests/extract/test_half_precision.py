@@ -65,6 +65,18 @@ def test_half_precision_is_close_to_float32(
 
 
 @pytest.mark.integration
+@pytest.mark.parametrize(("kind", "entry"), [NETWORKS[0], NETWORKS[2]])
+def test_auto_has_a_key_of_its_own_and_the_bits_of_float32_on_a_cpu(kind, entry, context, tmp_path):
+    recipes = {name: resolve(kind, entry, context, precision=name) for name in ("auto", "float32", "float16")}
+    assert len({recipe.digest for recipe in recipes.values()}) == 3
+    video = moving_texture(2, 96, 128)
+    results = [
+        extract(recipes[name], recipes[name].load(Machine()), video, tmp_path / name) for name in list(recipes)[:2]
+    ]
+    np.testing.assert_equal(*results)
+
+
+@pytest.mark.integration
 @pytest.mark.parametrize("half", TOLERANCES)
 def test_raft_correlates_in_float32(half: str, context: Context, monkeypatch: pytest.MonkeyPatch) -> None:
     look_up, dtypes = CorrelationPyramid.look_up, set()

@@ -17,13 +17,14 @@ MIN_WINOGRAD_CHANNELS = 64
 def faster_layer(layer: nn.Module, relu: bool) -> nn.Module | None:
     """Return a faster CPU replacement for a torch layer, or None if there is none.
 
-    With `relu`, the replacement also applies the ReLU that follows the convolution.
+    With `relu`, the replacement also applies the ReLU that follows the layer.
     """
     if isinstance(layer, nn.MaxPool3d) and layer.dilation == 1:
         return ChannelsLast(SeparableMaxPool(layer))
     if isinstance(layer, nn.InstanceNorm2d) and not (layer.affine or layer.track_running_stats):
         # GroupNorm with one group per channel is equivalent and four times as fast.
-        return nn.GroupNorm(layer.num_features, layer.num_features, layer.eps, affine=False)
+        norm = nn.GroupNorm(layer.num_features, layer.num_features, layer.eps, affine=False)
+        return nn.Sequential(norm, nn.ReLU(inplace=True)) if relu else norm
     if not isinstance(layer, nn.Conv2d | nn.Conv3d) or isinstance(layer.padding, str):
         return None
     if layer.groups > 1 or max(layer.dilation) > 1 or layer.padding_mode != "zeros":

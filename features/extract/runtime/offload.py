@@ -29,14 +29,25 @@ def may_lack_memory(error: BaseException) -> bool:
 
 
 def offload(value: Any) -> Any:
-    """Replace the tensors in nested tuples, lists and dicts by host copies. Even a view keeps its whole batch alive."""
+    """Replace the tensors in nested tuples, lists and dicts by host copies. Even a view keeps its whole batch alive.
+
+    The copies are only queued on the GPU, so nothing but `restore` may read them.
+    """
     tensor = getattr(sys.modules.get("torch"), "Tensor", ())
-    return _map_leaves(value, lambda leaf: HostCopy(leaf.cpu(), leaf.device) if isinstance(leaf, tensor) else leaf)
+
+    def to_host(leaf: Any) -> Any:
+        return HostCopy(leaf.to("cpu", non_blocking=True), leaf.device) if isinstance(leaf, tensor) else leaf
+
+    return _map_leaves(value, to_host)
 
 
 def restore(value: Any) -> Any:
     """Undo `offload`."""
-    return _map_leaves(value, lambda leaf: leaf.tensor.to(leaf.device) if isinstance(leaf, HostCopy) else leaf)
+
+    def to_device(leaf: Any) -> Any:
+        return leaf.tensor.to(leaf.device, non_blocking=True) if isinstance(leaf, HostCopy) else leaf
+
+    return _map_leaves(value, to_device)
 
 
 def _map_leaves(value: Any, convert: Callable[[Any], Any]) -> Any:

@@ -18,6 +18,7 @@ from features.utils.process.system import CPU_INFO
 CUDNN_FLAGS = {"enabled": True, "benchmark": False, "deterministic": True}
 # The option of a network without autocast. Its default is in no key.
 Float32Precision = Annotated[Literal["float32", "tf32"], Field(exclude_if=lambda precision: precision == "float32")]
+HALF_PRECISIONS = ("float16", "bfloat16")
 # The settings are process-wide, so one thread at a time runs a network.
 INFERENCE_LOCK = threading.RLock()
 

@@ -119,11 +119,13 @@ def _rounding(recipe: Recipe, on_gpu: bool) -> Iterator[str]:
         yield "skip_padding: true"
     if not on_gpu and not cpu_has_bfloat16():
         return
-    choice = "tf32" if on_gpu else "bfloat16"
+    fastest_first = ("auto", "tf32") if on_gpu else ("bfloat16",)
     for network in (recipe, *(recipe.backends if isinstance(recipe, FeatureRecipe) else ())):
         field = type(network).model_fields.get("precision")
-        if field and vars(network)["precision"] == "float32" and choice in get_args(field.annotation):
-            yield f"precision: {choice}"
+        if field and vars(network)["precision"] == "float32":
+            choices = [choice for choice in fastest_first if choice in get_args(field.annotation)]
+            if choices:
+                yield f"precision: {choices[0]}"
 
 
 def _feature_seconds(forecast: Forecast) -> dict[str, float]:

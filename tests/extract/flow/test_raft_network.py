@@ -8,7 +8,8 @@ import torch
 
 from features.extract.feature import Machine
 from features.extract.flow.backend import flow_geometry
-from features.extract.flow.raft_network import Raft, RaftBackend, RaftEncoding, to_torchvision_names
+from features.extract.flow.raft_backend import RaftBackend
+from features.extract.flow.raft_network import Raft, RaftEncoding, to_torchvision_names
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.runtime.accelerate import optimize_for_inference

@@ -216,7 +216,8 @@ class NetworkBackend(ClipBackend):
         pending: list[np.ndarray] = []
         clip = 0
         packed = [stream for stream in view.streams if accepts_packed(self.networks[stream])]
-        with closing(prefetch(clip_batches(view, cuts, video, size, packed))) as prefetched:
+        device = self.machine.device if packed else "cpu"  # other networks may not use torch
+        with closing(prefetch(clip_batches(view, cuts, video, size, packed, device))) as prefetched:
             for batch in prefetched:
                 embeddings = [self.networks[stream](clips) for stream, clips in batch.inputs.items()]
                 features = np.concatenate(embeddings, axis=-1)  # (rows, channels) or (rows, steps, channels)

@@ -18,6 +18,8 @@ from features.errors import WeightsError
 from features.extract.clips.i3d import EMBEDDING_DIM, KINETICS_CLASSES, I3dRecipe, I3dVariant, Pooling
 from features.extract.pretrained.weights import load_state_dict
 from features.extract.runtime.accelerate import optimize_for_inference
+from features.extract.runtime.devices import precision_on
+from features.extract.runtime.kernels.support import kernel_dtype
 from features.extract.runtime.networks import NumpyRunner, init_random, load_parameters, rename_parameter
 from features.recipe import Weights
 
@@ -58,17 +60,21 @@ class SamePadding(nn.Module):
         self.form, self.kernel, self.stride, self.partial = form, kernel, stride, pool and form.ceil
 
     def forward(self, maps: Tensor) -> Tensor:
-        """Pad (n, c, t, h, w) to (n, c, t', h', w').
+        """Pad (n, c, t, h, w) to (n, c, t', h', w')."""
+        return functional.pad(maps, [side for pair in reversed(self.sides(maps)) for side in pair])
+
+    def sides(self, maps: Tensor) -> list[tuple[int, int]]:
+        """Return the padding (before, after) of time, height and width.
 
         Raises ValueError if the input is smaller than the kernel.
         """
-        sides: list[int] = []
+        sides = []
         for size, taps, step, sized in zip(maps.shape[2:], self.kernel, self.stride, self.form.sized, strict=True):
             total = max(taps - ((size % step if sized else 0) or step), 0)
             if size + total + (step - 1 if self.partial else 0) < taps:
                 raise ValueError(f"shrink to size {size} at a layer that needs {taps - total}")
-            sides = [total // 2, total - total // 2, *sides]
-        return functional.pad(maps, sides)
+            sides.append((total // 2, total - total // 2))
+        return sides
 
 
 def conv_unit(form: PortSettings, inputs: int, outputs: int, kernel: int = 1) -> nn.Sequential:
@@ -206,7 +212,12 @@ def load_embedder(recipe: I3dRecipe, stream: str, weights: Weights | None, devic
     With pooling `steps`, the result is (n, steps, width).
     """
     network = _load_network(recipe, INPUT_CHANNELS[stream], weights).to(device)
-    maps = optimize_for_inference(network.layers(), recipe.precision)
+    precision = precision_on(device, recipe.precision)
+    maps = optimize_for_inference(network.layers(), precision)
+    if dtype := kernel_dtype(device, precision):
+        from features.extract.clips.networks.inception_fused import fuse_layers
+
+        fuse_layers(maps, dtype)
 
     def embed(clips: Tensor) -> Tensor:
         """Compute pooled I3D features or logits for a batch of clips."""
@@ -214,7 +225,7 @@ def load_embedder(recipe: I3dRecipe, stream: str, weights: Weights | None, devic
         output: Tensor = network.logits(steps) if recipe.layer == "logits" else steps
         return output if recipe.pooling == "steps" else output.mean(1)
 
-    return NumpyRunner(embed, device, recipe.precision)
+    return NumpyRunner(embed, device, precision)
 
 
 def _load_network(recipe: I3dRecipe, channels: int, weights: Weights | None) -> InceptionI3d:

@@ -34,13 +34,13 @@ class ClipBatch:
 
 
 def clip_batches(
-    view: View, cuts: ClipIndices, video: VideoInput, size: int, packed: Collection[str] = ()
+    view: View, cuts: ClipIndices, video: VideoInput, size: int, packed: Collection[str] = (), device: str = "cpu"
 ) -> Generator[ClipBatch]:
     """Yield all crops of all clips in batches of up to `size`, holding only one batch's frames and one block.
 
-    The streams named in `packed` are left for the device to crop and normalise.
+    The streams named in `packed` are left for the device to crop and normalise. A GPU as `device` also resizes.
     """
-    frames = FrameBuffer(view, cuts, video, packed)
+    frames = FrameBuffer(view, cuts, video, packed, device)
     for rows in batch_rows(cuts, CROP_COUNTS[view.crops], size):
         first, last = rows[0][0], rows[-1][0]
         frames.read(int(cuts.frames(last)[-1]))
@@ -60,9 +60,10 @@ def batch_rows(cuts: ClipIndices, crops: int, size: int) -> Iterator[list[BatchR
 class FrameBuffer:
     """Sliding buffer of preprocessed frames for each stream. `done` is the number of frames read so far."""
 
-    def __init__(self, view: View, cuts: ClipIndices, video: VideoInput, packed: Collection[str] = ()) -> None:
+    def __init__(self, view: View, cuts: ClipIndices, video: VideoInput, packed: Collection[str], device: str) -> None:
         self.done = 0
         self._cuts = cuts
+        self._device = device
         self._streams = {name: STREAMS[name](view, video) for name in view.streams}
         self._packers = {name: ClipPacker(self._streams[name], cuts) for name in packed}
         rows = min(16, max(resize_threads(view.resize), BLOCK_BYTES // (video.height * video.width * 3)))
@@ -73,7 +74,7 @@ class FrameBuffer:
         while self.done <= last:
             numbers, frames, self.done = next(self._blocks)
             for stream in self._streams.values():
-                stream.take(numbers, frames)
+                stream.take(numbers, frames, self._device)
 
     def forget(self, before: int) -> None:
         """Evict the frames with an index below `before`."""

@@ -8,6 +8,7 @@ from typing import Any, ClassVar
 import numpy as np
 
 from features.errors import SourceError
+from features.extract.clips.preprocessing.device_resize import resize_on_device, resizes_on_device
 from features.extract.clips.preprocessing.transforms import (
     PILLOW_FILTERS,
     Crop,
@@ -39,8 +40,11 @@ class InputStream(ABC):
         self._pictures: dict[int, np.ndarray] = {}
 
     @abstractmethod
-    def take(self, numbers: np.ndarray, frames: np.ndarray) -> None:
-        """Preprocess and cache `frames`, uint8 (k, height, width, 3), under the indices `numbers`."""
+    def take(self, numbers: np.ndarray, frames: np.ndarray, device: str) -> None:
+        """Preprocess and cache `frames`, uint8 (k, height, width, 3), under the indices `numbers`.
+
+        The result is the same whether or not the `device` helps.
+        """
 
     def pixels(self, frames: np.ndarray, region: Crop, out: np.ndarray) -> None:
         """Fill `out` (channels, length, height, width) with a region of these frames, before normalisation."""
@@ -99,10 +103,13 @@ class RgbStream(InputStream):
         super().__init__(view, video)
         self.normalisation = _per_channel(view.mean), _per_channel(view.std)
 
-    def take(self, numbers: np.ndarray, frames: np.ndarray) -> None:
+    def take(self, numbers: np.ndarray, frames: np.ndarray, device: str) -> None:
         """Resize and cache the frames."""
         threads = min(resize_threads(self.view.resize), len(frames))
-        if threads > 1:
+        if len(frames) and resizes_on_device(*frames.shape[1:3], self.view.resize, device):
+            planes = resize_on_device(frames, self.view.resize, device)
+            images = list(planes if self.view.colour == "rgb" else planes[:, ::-1])
+        elif threads > 1:
             with ThreadPoolExecutor(threads) as pool:
                 images = list(pool.map(self._preprocess, frames))
         else:
@@ -131,7 +138,7 @@ class FlowStream(InputStream):
         if len(self._flow) == 0:
             raise SourceError(f"{video.path}: a single frame has no flow; exclude the video")
 
-    def take(self, numbers: np.ndarray, frames: np.ndarray) -> None:
+    def take(self, numbers: np.ndarray, frames: np.ndarray, device: str) -> None:
         """Read the flow of these frames, resize it as the view specifies, and cache it."""
         last = len(self._flow) - 1
         for index in np.unique(np.minimum(numbers, last)).tolist():

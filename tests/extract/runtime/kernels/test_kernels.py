@@ -1,0 +1,33 @@
+"""The Triton kernels, in a process of their own: Triton reads TRITON_INTERPRET when it is first imported."""
+
+import os
+import subprocess
+import sys
+from importlib.util import find_spec
+from pathlib import Path
+
+import pytest
+
+from tests.compare_devices import DEVICE_VARIABLE
+from tests.support.paths import PROJECT
+
+pytestmark = pytest.mark.skipif(not find_spec("triton"), reason="only torch's CUDA build has Triton")
+
+
+def run_kernel_tests(**variables):
+    command = [sys.executable, "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider"]
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")} | variables
+    tests = Path(__file__).with_name("on_triton.py")
+    result = subprocess.run([*command, tests], cwd=PROJECT, env=environment, capture_output=True, text=True)
+    assert result.returncode == 0, result.stdout[-6000:] + result.stderr[-2000:]
+
+
+@pytest.mark.integration
+def test_in_the_interpreter():
+    run_kernel_tests(TRITON_INTERPRET="1")
+
+
+@pytest.mark.gpu
+@pytest.mark.skipif(not os.environ.get(DEVICE_VARIABLE), reason="run by make test-gpu")
+def test_on_a_gpu():
+    run_kernel_tests()
