@@ -6,13 +6,13 @@ dataset: folder
 
 features:
   frames: {codec: jpeg, max_side: 856}  # larger videos are scaled down to the width of ShanghaiTech
-  flow: {preset: raft, precision: auto}  # float16 on a GPU, float32 on a CPU
+  flow: raft
   boxes: {preset: yolo, per_class: true, best_class: true}  # both matter only on UCSD, Avenue and ShanghaiTech
   poses: rtmpose
   # ByteTrack's default thresholds leave many distant people untracked.
   tracks: {backend: bytetrack, track_activation_threshold: 0.5, high_conf_det_threshold: 0.4}
   cubes: lbrspr
-  clips: {preset: i3d, precision: auto}
+  clips: i3d
 
 models: [lbrspr, {name: stgnf, max_missing: 8}, arnet, lad]
 missing_labels: skip

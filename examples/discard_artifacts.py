@@ -4,8 +4,8 @@
     python examples/discard_artifacts.py store recomputed.json
     python examples/discard_artifacts.py store --videos videos/a.mp4
 
-An artifact is wrong if its recomputation differs by more than `--tolerance`, or if it comes from one of `--videos`.
-These are also indexed again. The next run computes what is missing.
+An artifact is wrong if its recomputation differs by more than devices do, or than `--tolerance`, or if it comes from
+one of `--videos`. These are also indexed again. The next run computes what is missing.
 Results of other configs that read a wrong artifact are discarded too, even pinned ones.
 """
 
@@ -55,9 +55,11 @@ def reindex(store: Store, videos: list[Path]) -> set[str]:
     return keys
 
 
-def differing_keys(file: Path, tolerance: float) -> set[str]:
+def differing_keys(file: Path, tolerance: float | None) -> set[str]:
     """Return the keys of the artifacts that differ from their recomputation."""
     results = json.loads(file.read_text(encoding="utf-8"))
+    if tolerance is None:
+        return {result["key"] for result in results if result["wrong"]}
     return {result["key"] for result in results if any(value > tolerance for value in result["largest"].values())}
 
 
@@ -67,7 +69,7 @@ def main() -> None:
     parser.add_argument("store", type=Path)
     parser.add_argument("results", type=Path, nargs="?", help="the output of `features verify --recompute ... --json`")
     parser.add_argument("--videos", type=Path, nargs="+", help="video files or image folders whose index is wrong")
-    parser.add_argument("--tolerance", type=float, default=0.0, help="largest difference to accept (default: 0)")
+    parser.add_argument("--tolerance", type=float, help="largest difference to accept (default: that of devices)")
     args = parser.parse_intermixed_args()
     if bool(args.results) == bool(args.videos):
         parser.error("pass either a file of results or --videos")

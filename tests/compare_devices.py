@@ -13,7 +13,6 @@ import pytest
 from features.errors import ConfigError
 from features.extract.runtime.devices import configure_machine, gpu_count
 from features.extract.runtime.gpu_check import check_device, cuda_problem
-from features.utils.process.system import usable_cores
 
 DEVICE_VARIABLE = "FEATURES_TEST_DEVICE"
 TESTS = Path(__file__).parent
@@ -28,7 +27,7 @@ def main(argv: list[str]) -> int:
             raise ConfigError(
                 cuda_problem() or "this machine has no NVIDIA GPU; DEVICE=cpu runs the checks without one"
             )
-        device = configure_machine(args.device, usable_cores()).device
+        device = configure_machine(args.device, 1).device  # workers inherit this number of threads
         check_device(device)
     except ConfigError as error:
         print(f"test-gpu: {error}", file=sys.stderr)

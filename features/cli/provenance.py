@@ -13,6 +13,7 @@ from typing import Any
 from features.cli.shared import arguments, output, stores
 from features.store.inspection.provenance import describe_software, input_digests, iter_weights, trace_provenance
 from features.store.inspection.recipe_diff import format_value
+from features.store.lookup.stored_precision import configured_parameters
 from features.utils.text.formatting import printable
 
 EXAMPLE = """
@@ -48,6 +49,8 @@ def _tree(
         return
     printed.add(key)
     yield f"{indent}  by {format_recipe_line(artifact['recipe'])}"
+    if "precision" in artifact:
+        yield printable(f"{indent}  computed in {artifact['precision']} on {artifact['device']}")
     if "user_code" in artifact:
         yield from (printable(f"{indent}  {topic} {text}") for topic, text in describe_software(artifact).items())
     for name, digest in iter_weights(artifact["recipe"]):
@@ -66,7 +69,7 @@ def _tree(
 
 def format_recipe_line(recipe: Mapping[str, Any]) -> str:
     """Format a recipe as one line: its backend and as many parameters as fit, nested recipes last."""
-    parameters = sorted(recipe["parameters"].items(), key=lambda pair: isinstance(pair[1], Mapping))
+    parameters = sorted(configured_parameters(recipe).items(), key=lambda pair: isinstance(pair[1], Mapping))
     listed = ", ".join(f"{name} {_parameter(value)}" for name, value in parameters if value is not None)
     return printable(
         shorten(f"{recipe['backend']}, version {recipe['version']}: {listed}", MAX_LINE_WIDTH, placeholder=" ...")

@@ -16,6 +16,7 @@ from features.extract.clips.table import ClipRows, concatenate_rows
 from features.extract.feature import Machine, VideoInput
 from features.extract.frames.recipe import DEFAULT_JPEG_QUALITY
 from features.extract.frames.stored import decode_jpeg, encode_jpeg
+from features.extract.runtime.precision import in_float32
 from features.forensics.clip_files import IndexedVideo
 from features.forensics.compare.clips import ClipSet, compare_clips
 from features.forensics.compare.finding import Finding
@@ -140,7 +141,7 @@ class BackendLoader:
         key = digest("networks", [source.backend, source.view.streams, parameters])
         if key != self._key:
             self._key, self._networks = "", {}  # free the previous networks first
-            self._networks = source.networks(self._machine.device)
+            self._networks = in_float32(source).networks(self._machine.device)
             self._key = key
         return NetworkBackend(source, self._machine, self._networks)
 

@@ -15,6 +15,7 @@ from features.extract.clips.preprocessing.clip_indices import split_into_clips
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.feature import Extractor, Machine, VideoInput
 from features.extract.flow.recipe import FlowRecipe
+from features.extract.runtime.precision import in_float32
 from features.store.artifact import Artifact
 from features.store.digest import artifact_key, digest
 from features.store.store import Store
@@ -67,7 +68,7 @@ class FlowCache:
     def _extractor(self, recipe: FlowRecipe) -> Extractor:
         """Return the cached extractor of a flow recipe."""
         if recipe.digest not in self._loaded:
-            self._loaded[recipe.digest] = recipe.load(self._machine)
+            self._loaded[recipe.digest] = in_float32(recipe).load(self._machine)
         return self._loaded[recipe.digest]
 
 

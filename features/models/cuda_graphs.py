@@ -5,7 +5,6 @@ The optimiser stays outside the graph, so its learning rate may change, and its 
 """
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
 from functools import cache
 from typing import Any
 
@@ -13,7 +12,7 @@ import numpy as np
 import torch
 from torch import Tensor
 
-CUDA: Any = torch.cuda  # typed as Any because its streams and events have no annotations
+from features.extract.runtime.graph_capture import CUDA, CapturedCall, GraphRecorder, Inputs
 
 StepInput = np.ndarray | float | None
 
@@ -63,11 +62,10 @@ class GraphedBackward:
         self._parameters = list(parameters)
         self._device = self._parameters[0].device
         self._seen: set[tuple[Any, ...]] = set()
-        self._graphs: dict[tuple[Any, ...], _Graph] = {}
+        self._graphs: dict[tuple[Any, ...], tuple[CapturedCall, Inputs]] = {}  # each with the gradients that it writes
 
         if self._device.type == "cuda":
-            self._stream = CUDA.Stream(self._device)  # the default stream cannot be captured
-            self._pool = torch.cuda.graph_pool_handle()  # only one graph runs at a time, so they share memory
+            self._recorder = GraphRecorder(lambda *inputs: backward(*inputs).detach(), self._device)
             self._uploaded = CUDA.Event()
 
     def __call__(self, *inputs: StepInput) -> Tensor:
@@ -91,48 +89,16 @@ class GraphedBackward:
         shapes = tuple(None if tensor is None else tensor.shape for tensor in inputs)
         if shapes not in self._seen:
             self._seen.add(shapes)
-            return self._warm_up(inputs)
+            return self._recorder.warm_up(inputs)
 
         if shapes not in self._graphs:
-            self._graphs[shapes] = self._capture(inputs)
-        return self._replay(self._graphs[shapes], inputs)
+            captured = self._recorder.capture(inputs)
+            self._graphs[shapes] = captured, [parameter.grad for parameter in self._parameters]
 
-    def _warm_up(self, inputs: list[Tensor | None]) -> Tensor:
-        """Run a step on the stream of the capture, for which cuBLAS keeps a workspace."""
-        current = torch.cuda.current_stream()
-        self._stream.wait_stream(current)
-        with torch.cuda.stream(self._stream):
-            losses = self._backward(*inputs).detach()
-        current.wait_stream(self._stream)
-        return losses
-
-    def _capture(self, inputs: list[Tensor | None]) -> _Graph:
-        """Record a step without running it."""
-        graph = torch.cuda.CUDAGraph()
-        # In the default mode, the CUDA calls of other threads would fail meanwhile.
-        with torch.cuda.graph(graph, pool=self._pool, stream=self._stream, capture_error_mode="thread_local"):
-            losses = self._backward(*inputs).detach()
-        return _Graph(graph, inputs, losses, gradients=[parameter.grad for parameter in self._parameters])
-
-    def _replay(self, graph: _Graph, inputs: list[Tensor | None]) -> Tensor:
-        for target, source in zip(graph.inputs, inputs, strict=True):
-            if target is not None and source is not None:
-                target.copy_(source)
-        graph.kernels.replay()
-
-        for parameter, gradient in zip(self._parameters, graph.gradients, strict=True):
+        captured, gradients = self._graphs[shapes]
+        for parameter, gradient in zip(self._parameters, gradients, strict=True):
             parameter.grad = gradient
-        return graph.losses.clone()
-
-
-@dataclass(frozen=True)
-class _Graph:
-    """A captured step, and the tensors that each replay reads and overwrites."""
-
-    kernels: torch.cuda.CUDAGraph
-    inputs: list[Tensor | None]
-    losses: Tensor
-    gradients: list[Tensor | None]
+        return captured.replay(inputs)
 
 
 def _to_tensor(value: StepInput, device: torch.device) -> Any:

@@ -56,7 +56,7 @@ class TrainingSchedule:
 
     steps      number of training steps
     snapshots  number of evenly spaced snapshots to keep; the last one is the final model
-    precision  the recipe's precision; only `tf32` affects the loop
+    precision  the recipe's precision; only TF32, which `auto` allows too, affects the loop
 
     Raises ConfigError if there are more snapshots than steps.
     """
@@ -129,7 +129,7 @@ def build_seeded[NetworkT: nn.Module](seed: int, build: Callable[[], NetworkT]) 
 
 @contextmanager
 def deterministic_mode(device: torch.device, precision: str = "float32") -> Iterator[None]:
-    """Enable deterministic algorithms and, unless `precision` is `tf32`, full float32 precision within the context.
+    """Enable deterministic algorithms and, unless `precision` allows TF32, full float32 within the context.
 
     If a GPU operation has no deterministic implementation, PyTorch warns and training continues.
     """

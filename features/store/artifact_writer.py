@@ -229,10 +229,14 @@ class ArtifactWriter:
         """Add the compute time and software versions of a separately computed part to this artifact's metadata.
 
         Args:
-            meta: The part's metadata. Its `software`, `seconds` and `user_code` are added to this artifact's.
+            meta: The part's metadata. Its `software`, `seconds`, `precision` and `user_code` are added to this
+                artifact's.
         """
         self._header["software"] = {**self._header["software"], **meta["software"]}
         self._credited_seconds += meta["seconds"]
+        if "precision" in meta:  # parts may come from different devices
+            known = self._header.get("precision", meta["precision"])
+            self._header["precision"] = "+".join(sorted({*known.split("+"), *meta["precision"].split("+")}))
         if "user_code" in meta:
             self._header["user_code"] = meta["user_code"]
 

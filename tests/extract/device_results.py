@@ -20,6 +20,7 @@ from tests.extract.poses.poses_conformance import Boxes
 
 # float32 sums in another order differ by about 1e-6. Recurrent networks and quantized storage amplify that.
 MAX_RELATIVE_ERROR = 1e-2
+MAX_FLOAT16_ERROR = 5e-2
 # With random weights, detections and keypoints are near ties. So for these, the layers' outputs are compared instead.
 DISCRETE = ("boxes", "poses")
 
@@ -64,6 +65,9 @@ def extract(recipe: Any, extractor: Any, video: ArrayVideo, folder: Path) -> lis
 
 def results_on(machine: Machine, recipe: Any, folder: Path) -> list[np.ndarray]:
     extractor, video = recipe.load(machine), moving_texture(3, 96, 128)
+    if recipe.kind == "flow":  # untrained flow spans only a few stored steps, which would hide an error
+        flow = np.concatenate([rows for rows, _ in extractor.rows(video)])
+        return [*extract(recipe, extractor, video, folder), flow - flow.mean((2, 3), keepdims=True)]
     if recipe.kind not in DISCRETE:
         return extract(recipe, extractor, video, folder)
     with recorded_outputs() as outputs:

@@ -7,15 +7,16 @@ from typing import Any
 
 import numpy as np
 import pytest
+import torch
 
 from features.extract.feature import Machine
 from features.extract.runtime.devices import configure_machine
 from features.recipe import Context
 from features.registry import find
-from features.utils.process.system import usable_cores
 from tests import compare_devices
 from tests.extract.clips.packing import FLOW_VIEWS, assert_same_bits, noise_video
 from tests.extract.device_results import (
+    MAX_FLOAT16_ERROR,
     MAX_RELATIVE_ERROR,
     extract,
     moving_texture,
@@ -24,9 +25,9 @@ from tests.extract.device_results import (
 )
 from tests.extract.gpu_networks import COMMON_OPTIONS, ENTRIES, context, gpu_backends, weights  # noqa: F401
 from tests.extract.poses.alphapose_inputs import checkout  # noqa: F401
+from tests.support.workers import worker_cores
 
 DEVICE = os.environ.get(compare_devices.DEVICE_VARIABLE, "")
-MAX_FLOAT16_ERROR = 5e-2
 HALF_PRECISION = [("flow", "raft"), ("clips", "i3d"), ("clips", "resnet50-i3d")]
 # Frames, height and width of the video for throughput. On a CPU the measurement is only exercised.
 TIMED_VIDEO = (3, 96, 128) if DEVICE in ("", "cpu") else (128, 480, 856)
@@ -55,17 +56,20 @@ def test_the_device_agrees_with_the_cpu(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     entry = {"backend": name, **COMMON_OPTIONS.get(kind, {}), **ENTRIES.get((kind, name), {})}
-    recipe, machine = find("feature", kind).resolve(entry, context), configure_machine(DEVICE, usable_cores())
+    recipe, machine = find("feature", kind).resolve(entry, context), configure_machine(DEVICE, worker_cores())
     expected = results_on(Machine("cpu", machine.batch), recipe, tmp_path / "cpu")
     actual = results_on(machine, recipe, tmp_path / "device")
     np.testing.assert_equal(results_on(machine, recipe, tmp_path / "again"), actual)
     error = relative_error(expected, actual)
+    full = find("feature", kind).resolve(entry | {"precision": "float32"}, context)
+    float32_error = relative_error(expected, results_on(machine, full, tmp_path / "float32"))
     speed = frames_per_second(machine, recipe, tmp_path)
     toy = " (toy network)" if name in ("onnx", "rtmo", "transformers") else ""
     with capsys.disabled():
         size = f"{TIMED_VIDEO[2]}x{TIMED_VIDEO[1]}"
-        print(f"\n{kind + ' ' + name:20} error {error:7.1e} {speed:9.1f} frames/s at {size} on {DEVICE}{toy} ", end="")
-    assert error < MAX_RELATIVE_ERROR
+        errors = f"error {error:7.1e} ({float32_error:7.1e} in float32)"
+        print(f"\n{kind + ' ' + name:20} {errors} {speed:9.1f} frames/s at {size} on {DEVICE}{toy} ", end="")
+    assert error < MAX_FLOAT16_ERROR and float32_error < MAX_RELATIVE_ERROR
 
 
 @pytest.mark.gpu
@@ -82,7 +86,7 @@ def test_float16_on_the_device_is_close_to_float32_on_the_cpu(
     if DEVICE == "cpu" and kind == "clips":  # most CPUs emulate float16 convolutions, slowly
         entry |= {"resize": {"rule": "exact", "size": [32, 32]}} | ({"pooling": "mean"} if name == "i3d" else {})
     full, half = (find("feature", kind).resolve(entry | {"precision": p}, context) for p in ("float32", "float16"))
-    machine = configure_machine(DEVICE, usable_cores())
+    machine = configure_machine(DEVICE, worker_cores())
     expected = results_on(Machine("cpu", machine.batch), full, tmp_path / "cpu")
     error = relative_error(expected, results_on(machine, half, tmp_path / "device"))
     speed = frames_per_second(machine, half, tmp_path)
@@ -97,6 +101,17 @@ def test_float16_on_the_device_is_close_to_float32_on_the_cpu(
 @pytest.mark.parametrize("crops", ["centre", "torchvision", "vadclip"])
 def test_the_device_crops_and_normalises_with_the_same_bits(crops: str, flow: dict[str, Any]) -> None:
     assert_same_bits({"crops": crops, "stream": "both", "flow": flow}, noise_video(), 4, DEVICE)
+
+
+@pytest.mark.integration
+def test_the_comparison_of_flownet2_finds_an_error_below_a_stored_step(context, tmp_path, monkeypatch):  # noqa: F811
+    recipe = find("feature", "flow").resolve({"backend": "flownet2", "weights": "random"}, context)
+    backend = recipe.load(Machine("cpu", 2))
+    monkeypatch.setattr(type(recipe), "load", lambda *_: backend)
+    expected = results_on(Machine("cpu", 2), recipe, tmp_path / "right")
+
+    backend.network.register_forward_hook(lambda network, inputs, flow: flow + 0.002 * torch.randn_like(flow))
+    assert relative_error(expected, results_on(Machine("cpu", 2), recipe, tmp_path / "wrong")) > MAX_FLOAT16_ERROR
 
 
 def test_relative_error_detects_wrong_results() -> None:

@@ -126,7 +126,7 @@ def test_a_whole_run_uses_both_devices_at_once(environment, tmp_path):
     receipts, counts = run_project(tmp_path, environment, device="cuda", features=chosen, models=models)
     assert sorted(each.device for each in receipts if each.rule == "train") == ["cpu", "cuda:0", "cuda:1"]
     assert all(each.device.startswith("cuda:") for each in receipts if each.rule in ("flow", "clips"))
-    assert counts["float32"] and not counts["tf32"] and not counts["float64"]
+    assert counts["float16"] and counts["float32"] and not counts["tf32"] and not counts["float64"]
     stored = features.open(tmp_path / "store").read("videos", "test/läufer", "clips")["features"][:]
     assert stored == pytest.approx(27 * 110, rel=0.05)  # sums of 27 values of a background with the mean 110
 

@@ -1,5 +1,6 @@
 """The number of pytest workers for `-n auto`. xdist's own choice ignores memory, CPU affinity and cgroups."""
 
+import os
 import sys
 from collections.abc import Iterator
 from contextlib import suppress
@@ -25,3 +26,8 @@ def _memory_limits() -> Iterator[int]:
         for name in ("memory.max", "memory.high") if version == 2 else ("memory.limit_in_bytes",):
             with suppress(OSError, ValueError):  # no such file, or "max"
                 yield int((folder / name).read_text("ascii"))
+
+
+def worker_cores() -> int:
+    """Return one worker's part of the cores. If each took all, their threads would wait for each other."""
+    return max(1, usable_cores() // int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", 1)))

@@ -34,7 +34,7 @@ class OpenMMLabRecipe(BackendRecipe):
     config   name of one of the package's configs, without `.py`, or a `.py` file in a `weights` directory
     weights  checkpoint file; `random` initialises the network randomly, for testing a pipeline only
     seed     seed for random weights
-    precision  `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
+    precision  `auto` is `tf32` on a GPU, and `float32` on a CPU; or `float32` or `tf32`
     """
 
     uses_gpu: ClassVar[bool] = True
@@ -42,7 +42,7 @@ class OpenMMLabRecipe(BackendRecipe):
     config: Weights
     weights: Weights | None = None
     seed: int = 0
-    precision: Float32Precision = "float32"
+    precision: Float32Precision = "auto"
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:

@@ -3,10 +3,10 @@
 from collections.abc import Mapping
 from typing import ClassVar, Literal, Self
 
-from pydantic import Field, model_validator
+from pydantic import model_validator
 
 from features.extract.clips.networks.base import WEIGHTS_FIELDS, Embed, NetworkRecipe, with_shape_advice
-from features.extract.runtime.devices import AutoPrecision
+from features.extract.runtime.precision import Float16Precision
 
 I3dVariant = Literal["slash", "port_head", "port_old"]
 Pooling = Literal["window", "mean", "steps"]
@@ -25,8 +25,7 @@ class I3dRecipe(NetworkRecipe):
     pooling    `window`: the reference 2 x 7 x 7 average pool, then the mean over time, for 224 x 224 inputs; `mean`:
                global average pooling, for any input size; `steps`: like `window`, without the mean over time, so
                64 frames give 7 embeddings
-    precision  `float32`; `tf32`, `float16` and `bfloat16` need hardware support, and change the results; `auto` is
-               `float16` on a GPU and `float32` on a CPU
+    precision  `auto` is `float16` on a GPU, and `float32` on a CPU; or `float32`, `tf32`, `float16` or `bfloat16`
     """
 
     backend: ClassVar[str] = "i3d"
@@ -37,7 +36,7 @@ class I3dRecipe(NetworkRecipe):
     variant: I3dVariant = "slash"
     layer: Literal["features", "logits"] = "features"
     pooling: Pooling = "window"
-    precision: AutoPrecision = Field("float32", exclude_if=lambda precision: precision == "float32")
+    precision: Float16Precision = "auto"
 
     @model_validator(mode="after")
     def _check_consistency(self) -> Self:

@@ -6,11 +6,11 @@ from importlib.util import find_spec
 from typing import Any, ClassVar, Literal, get_args
 
 import numpy as np
-from pydantic import Field
 
 from features.errors import PackageMissing, WeightsError
 from features.extract.clips.networks.base import Embed, NetworkRecipe
-from features.extract.runtime.devices import Precision, inference
+from features.extract.runtime.devices import inference
+from features.extract.runtime.precision import AutocastPrecision
 from features.recipe import Weights
 
 ClipModelName = Literal[
@@ -35,15 +35,16 @@ class ImageTextRecipe(NetworkRecipe):
     """Unnormalised CLIP image embeddings, averaged over the input frames of each clip.
 
     model      open_clip model name; OpenAI's weights need a name that ends in `quickgelu`
-    precision  `float32`, `tf32`, `float16` or `bfloat16`. A third party reproduced a sample of VadCLIP's released
-               features to a relative L2 error of 0.16 % with `float32`, and 0.15 % with `float16`
+    precision  `auto` is `tf32` on a GPU, and `float32` on a CPU; or `float32`, `tf32`, `float16` or `bfloat16`.
+               A third party reproduced a sample of VadCLIP's released features to a relative L2 error of 0.16 %
+               with `float32`, and 0.15 % with `float16`
     """
 
     backend: ClassVar[str] = "clip"
     segmentable: ClassVar[bool] = True
 
     model: ClipModelName = "ViT-B-32-quickgelu"
-    precision: Precision = Field("float32", exclude_if=lambda precision: precision == "float32")
+    precision: AutocastPrecision = "auto"
 
     @property
     def published(self) -> Mapping[str, str]:

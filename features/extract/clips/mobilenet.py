@@ -13,7 +13,7 @@ PRETRAINED_WEIGHTS = "mobilenet_v2_imagenet.pt"
 class MobileNetRecipe(NetworkRecipe):
     """torchvision's mobilenet_v2 without its classifier. A clip's embedding is the mean over its frames.
 
-    precision  `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
+    precision  `auto` is `tf32` on a GPU, and `float32` on a CPU; or `float32` or `tf32`
     """
 
     backend: ClassVar[str] = "mobilenet"
@@ -21,7 +21,7 @@ class MobileNetRecipe(NetworkRecipe):
     published: ClassVar[Mapping[str, str]] = {"weights": PRETRAINED_WEIGHTS}
     width: ClassVar[int] = 1280
 
-    precision: Float32Precision = "float32"
+    precision: Float32Precision = "auto"
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """Load the network up to its global average pool."""

@@ -10,7 +10,7 @@ from features.extract.runtime.precision import Float32Precision
 class R2Plus1dRecipe(NetworkRecipe):
     """torchvision's r2plus1d_18. The embedding is the global average of the last feature maps.
 
-    precision  `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
+    precision  `auto` is `tf32` on a GPU, and `float32` on a CPU; or `float32` or `tf32`
     """
 
     backend: ClassVar[str] = "r2plus1d"
@@ -18,7 +18,7 @@ class R2Plus1dRecipe(NetworkRecipe):
     published: ClassVar[Mapping[str, str]] = {"weights": "r2plus1d_18-91a641e6.pth"}
     width: ClassVar[int] = 512
 
-    precision: Float32Precision = "float32"
+    precision: Float32Precision = "auto"
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """Load the network without its classifier."""

@@ -3,17 +3,15 @@
 from collections.abc import Mapping
 from typing import ClassVar
 
-from pydantic import Field
-
 from features.extract.clips.networks.base import Embed, NetworkRecipe
-from features.extract.runtime.devices import Precision
+from features.extract.runtime.precision import AutocastPrecision
 
 
 class ResNet50Recipe(NetworkRecipe):
     """ResNet-50 I3D. The embedding is the global average of the last feature maps, for any input size.
 
     non_local  include the five non-local blocks, which need their own weights
-    precision  `float32`; `tf32`, `float16` and `bfloat16` need hardware support, and change the results
+    precision  `auto` is `tf32` on a GPU, and `float32` on a CPU; or `float32`, `tf32`, `float16` or `bfloat16`
     """
 
     backend: ClassVar[str] = "resnet50-i3d"
@@ -22,7 +20,7 @@ class ResNet50Recipe(NetworkRecipe):
     shared: ClassVar[int] = 16
 
     non_local: bool = False
-    precision: Precision = Field("float32", exclude_if=lambda precision: precision == "float32")
+    precision: AutocastPrecision = "auto"
 
     @property
     def published(self) -> Mapping[str, str]:

@@ -12,7 +12,7 @@ class S3dRecipe(NetworkRecipe):
 
     The embedding is a 2 x 7 x 7 average pool followed by the mean over time, as in v-iashin/video_features @a2f61b7.
 
-    precision  `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
+    precision  `auto` is `tf32` on a GPU, and `float32` on a CPU; or `float32` or `tf32`
     """
 
     backend: ClassVar[str] = "s3d"
@@ -20,7 +20,7 @@ class S3dRecipe(NetworkRecipe):
     published: ClassVar[Mapping[str, str]] = {"weights": "s3d-d76dad2f.pth"}
     width: ClassVar[int] = 1024
 
-    precision: Float32Precision = "float32"
+    precision: Float32Precision = "auto"
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """Load the network. It raises SourceError for clips that are too short or of an unsupported size."""

@@ -5,7 +5,7 @@ from typing import Any, ClassVar, Literal, Self
 
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.pretrained.weights import RANDOM_WEIGHTS, find_weights
-from features.extract.runtime.devices import Precision
+from features.extract.runtime.precision import AutocastPrecision
 from features.recipe import Context, Weights
 
 DEFAULT_WEIGHTS = "FlowNet2_checkpoint.pth.tar"
@@ -18,7 +18,7 @@ class FlowNet2Recipe(FlowRecipe):
                    code
     align_corners  upsampling between the subnetworks: True matches torch 0.3, for which FlowNet2 was written; False
                    matches later versions
-    precision      `float32`; `tf32`, `float16` and `bfloat16` need hardware support, and change the results
+    precision      `auto` is `tf32` on a GPU, and `float32` on a CPU; or `float32`, `tf32`, `float16` or `bfloat16`
     weights        file in a `weights` directory; defaults to the official checkpoint. `random` initialises the network
                    randomly, for testing a pipeline only
     seed           seed for random weights
@@ -31,7 +31,7 @@ class FlowNet2Recipe(FlowRecipe):
 
     colour: Literal["rgb", "bgr"] = "rgb"
     align_corners: bool = True
-    precision: Precision = "float32"
+    precision: AutocastPrecision = "auto"
     weights: Weights | None = None
     seed: int = 0
 

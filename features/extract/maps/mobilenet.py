@@ -15,12 +15,12 @@ BLOCKS_BY_STRIDE = {4: 4, 8: 7, 16: 14, 32: 18}
 class MobileNetMapsRecipe(MapsRecipe):
     """MobileNetV2 feature maps, with 24, 32, 96 or 320 channels at a stride of 4, 8, 16 or 32 pixels.
 
-    precision  `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
+    precision  `auto` is `tf32` on a GPU, and `float32` on a CPU; or `float32` or `tf32`
     """
 
     backend: ClassVar[str] = "mobilenet"
 
-    precision: Float32Precision = "float32"
+    precision: Float32Precision = "auto"
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:

@@ -23,7 +23,7 @@ class TimmMapsRecipe(MapsRecipe):
                as safetensors
     arguments  architecture arguments from config.json
     release    unused; it keeps the keys that once held timm's version
-    precision  `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
+    precision  `auto` is `tf32` on a GPU, and `float32` on a CPU; or `float32` or `tf32`
     """
 
     backend: ClassVar[str] = "timm"
@@ -31,7 +31,7 @@ class TimmMapsRecipe(MapsRecipe):
     model: str
     arguments: Mapping[str, Any] = Field(default_factory=dict)
     release: str
-    precision: Float32Precision = "float32"
+    precision: Float32Precision = "auto"
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:

@@ -39,7 +39,7 @@ class PatchesRecipe(FeatureRecipe):
     weights   defaults to the model's pretrained weights; `random` initialises them randomly, for tests only
     seed      seed for random weights
     channels  maximum values per token; a fixed random projection shortens longer tokens and roughly keeps their angles
-    precision  `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
+    precision  `auto` is `tf32` on a GPU, and `float32` on a CPU; or `float32` or `tf32`
     """
 
     kind: ClassVar[str] = PATCHES
@@ -55,7 +55,7 @@ class PatchesRecipe(FeatureRecipe):
     weights: Weights | None = None
     seed: int = 0
     channels: int = Field(128, ge=8, le=4096)
-    precision: Float32Precision = "float32"
+    precision: Float32Precision = "auto"
 
     @classmethod
     def _expand_name(cls, name: str) -> dict[str, Any]:

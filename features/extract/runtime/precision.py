@@ -1,4 +1,4 @@
-"""The precisions that the CPU supports, and overrides of torch's process-wide precision settings.
+"""The option `precision`, what it means on each device, and overrides of torch's process-wide precision settings.
 
 torch has two sets of TF32 settings: `fp32_precision` for each operation, and older flags whose getters raise if the two
 disagree. A caller may have used either, and a network may read either, so both are set.
@@ -6,21 +6,63 @@ disagree. A caller may have used either, and a network may read either, so both 
 
 import logging
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
+from dataclasses import dataclass
 from functools import cache
 from typing import Annotated, Any, Literal
 
-from pydantic import Field
+from pydantic import BaseModel, Field
 
 from features.utils.process.system import CPU_INFO
 
 CUDNN_FLAGS = {"enabled": True, "benchmark": False, "deterministic": True}
-# The option of a network without autocast. Its default is in no key.
-Float32Precision = Annotated[Literal["float32", "tf32"], Field(exclude_if=lambda precision: precision == "float32")]
 HALF_PRECISIONS = ("float16", "bfloat16")
 # The settings are process-wide, so one thread at a time runs a network.
 INFERENCE_LOCK = threading.RLock()
+
+
+@dataclass(frozen=True)
+class AutoOnGpu:
+    """Marks the option `precision` of a built-in network, and says what its default `auto` means on a GPU."""
+
+    precision: str
+
+
+# `auto` is in no key, so one artifact serves every device. See also `features.store.lookup.stored_precision`.
+_NOT_IN_KEY = Field(exclude_if=lambda precision: precision == "auto")
+# Precision of matrix multiplications and convolutions. Passed to `inference`, `auto` allows TF32.
+Precision = Literal["auto", "float32", "tf32", "float16", "bfloat16"]
+# The types of the option: for networks without autocast, with it, and whose float16 is known to be close to float32.
+Float32Precision = Annotated[Literal["auto", "float32", "tf32"], _NOT_IN_KEY, AutoOnGpu("tf32")]
+AutocastPrecision = Annotated[Precision, _NOT_IN_KEY, AutoOnGpu("tf32")]
+Float16Precision = Annotated[Precision, _NOT_IN_KEY, AutoOnGpu("float16")]
+OnnxPrecision = Annotated[Literal["auto", "float32", "tf32"], _NOT_IN_KEY, AutoOnGpu("float32")]
+TrainingPrecision = Annotated[Literal["auto", "float32", "tf32", "bfloat16"], _NOT_IN_KEY, AutoOnGpu("tf32")]
+
+
+def precision_on(device: str, recipe: BaseModel) -> Any:
+    """Return the precision in which a recipe's network computes on a device; None unless it is a built-in network."""
+    field = type(recipe).model_fields.get("precision")
+    meanings = [each.precision for each in field.metadata if isinstance(each, AutoOnGpu)] if field else []
+    if not meanings:
+        return None
+
+    chosen = vars(recipe)["precision"]
+    if not device.startswith("cuda"):
+        return chosen if chosen in HALF_PRECISIONS else "float32"
+    return meanings[0] if chosen == "auto" else chosen
+
+
+def recorded_precision(device: str, recipes: Iterable[BaseModel]) -> str:
+    """Return what an artifact records of its built-in networks: `float16`, `float32+tf32`, or "" without any."""
+    return "+".join(sorted({precision_on(device, recipe) for recipe in recipes} - {None}))
+
+
+def in_float32[RecipeT: BaseModel](recipe: RecipeT) -> RecipeT:
+    """Replace `precision: auto` by `float32`, for values that are compared with others' and never stored."""
+    is_auto = precision_on("cpu", recipe) and vars(recipe)["precision"] == "auto"
+    return recipe.model_copy(update={"precision": "float32"}) if is_auto else recipe
 
 
 def cpu_has_bfloat16() -> bool:

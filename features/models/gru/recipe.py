@@ -21,7 +21,7 @@ class GruRecipe(ModelRecipe):
     learning_rate, weight_decay  Adam hyperparameters
     dropout  dropout rate of the location embeddings
     seed     random seed for initialisation and sequence sampling
-    precision  `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
+    precision  `auto` is `tf32` on a GPU, and `float32` on a CPU; or `float32` or `tf32`
     """
 
     backend: ClassVar[str] = "gru"
@@ -39,7 +39,7 @@ class GruRecipe(ModelRecipe):
     weight_decay: float = Field(1e-3, ge=0)
     dropout: float = Field(0.5, ge=0, lt=1)
     seed: int = Field(0, ge=0)
-    precision: Float32Precision = "float32"
+    precision: Float32Precision = "auto"
 
     @property
     def _context(self) -> ScoreContext:

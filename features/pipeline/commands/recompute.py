@@ -13,6 +13,7 @@ from features.datasets.precomputed.boxes import video_input_digests
 from features.errors import NotStored, SourceError
 from features.extract.motion.bursts import is_stamped_in_bursts
 from features.extract.user_function import own_environment
+from features.forensics.compare.devices import wrong_arrays
 from features.pipeline.planning.run_loader import open_run
 from features.pipeline.state.dataset.sources import cached_index, file_digests
 from features.pipeline.steps.extraction.video import Extraction
@@ -25,12 +26,14 @@ class RecomputeDifference:
     """The difference between a stored artifact and its recomputation.
 
     largest   array -> maximum absolute difference in the array's units; infinite if shapes or missing values differ
+    wrong     the arrays that differ by more than devices do
     """
 
     kind: str
     video: str
     key: str
     largest: dict[str, float]
+    wrong: list[str]
 
 
 def recompute(
@@ -73,6 +76,6 @@ def _recompute_one(config: Config, stages: Stages, name: str, video: Video, scra
     with environment():
         extraction.write(video, index, scratch)
     with extraction.store.open(kind, key) as stored, scratch.open(kind, key) as fresh:
-        return RecomputeDifference(
-            kind, video.id, key, {name: max_abs_difference(stored[name], fresh[name]) for name in stored.names}
-        )
+        largest = {name: max_abs_difference(stored[name], fresh[name]) for name in stored.names}
+        wrong = wrong_arrays(stored, fresh, largest, has_network=bool(extraction.recipe.uses_gpu))
+    return RecomputeDifference(kind, video.id, key, largest, wrong)

@@ -8,7 +8,7 @@ import numpy as np
 
 from features.extract.feature import FeatureRecipe
 from features.extract.runtime.gpus import resolves_to_gpu
-from features.extract.runtime.precision import cpu_has_bfloat16
+from features.extract.runtime.precision import cpu_has_bfloat16, precision_on
 from features.models.arnet.recipe import ArNetRecipe
 from features.pipeline.estimates.cheaper_features import cheaper_setting, faster_variant, flow_alternatives
 from features.pipeline.estimates.forecast import Forecast
@@ -117,15 +117,20 @@ def _rounding(recipe: Recipe, on_gpu: bool) -> Iterator[str]:
     """Yield the unused settings of a recipe, or of the network in it, that trade exact rounding for speed."""
     if isinstance(recipe, ArNetRecipe) and recipe.network == "single" and not recipe.skip_padding:
         yield "skip_padding: true"
-    if not on_gpu and not cpu_has_bfloat16():
-        return
-    fastest_first = ("auto", "tf32") if on_gpu else ("bfloat16",)
     for network in (recipe, *(recipe.backends if isinstance(recipe, FeatureRecipe) else ())):
-        field = type(network).model_fields.get("precision")
-        if field and vars(network)["precision"] == "float32":
-            choices = [choice for choice in fastest_first if choice in get_args(field.annotation)]
-            if choices:
-                yield f"precision: {choices[0]}"
+        if faster := _faster_precision(network, on_gpu):
+            yield f"precision: {faster}"
+
+
+def _faster_precision(network: Recipe, on_gpu: bool) -> str:
+    """Return a precision that is faster than the float32 in which a network would compute, or ""."""
+    if precision_on("cuda" if on_gpu else "cpu", network) != "float32":
+        return ""
+    if on_gpu:
+        default = network.model_copy(update={"precision": "auto"})
+        return "tf32" if precision_on("cuda", default) == "float32" else "auto"
+    choices = get_args(type(network).model_fields["precision"].annotation)
+    return "bfloat16" if "bfloat16" in choices and cpu_has_bfloat16() else ""
 
 
 def _feature_seconds(forecast: Forecast) -> dict[str, float]:

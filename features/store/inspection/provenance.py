@@ -23,8 +23,18 @@ def metadata_if_stored(store: Store, kind: str, key: str) -> dict[str, Any]:
     return {}
 
 
-# Metadata fields that record provenance. The others describe the content.
-PROVENANCE_FIELDS = ("kind", "names", "recipe", "recipe_digest", "inputs", "software", "device")
+# Metadata fields that record provenance. The others describe the content. The last two are optional.
+PROVENANCE_FIELDS = (
+    "kind",
+    "names",
+    "recipe",
+    "recipe_digest",
+    "inputs",
+    "software",
+    "device",
+    "precision",
+    "user_code",
+)
 
 
 def trace_provenance(store: Store, kind: str, key: str, everything: bool = True) -> dict[str, dict[str, Any]]:
@@ -39,9 +49,7 @@ def trace_provenance(store: Store, kind: str, key: str, everything: bool = True)
         kind, key = stack.pop()
         if key not in records:
             meta = read_metadata(store, kind, key)
-            records[key] = {name: meta[name] for name in PROVENANCE_FIELDS}
-            if "user_code" in meta:
-                records[key]["user_code"] = meta["user_code"]
+            records[key] = {name: meta[name] for name in PROVENANCE_FIELDS if name in meta}
             stack += _stored_inputs(store, meta["inputs"], everything or "members" in meta["inputs"])
     return records
 
@@ -70,8 +78,9 @@ def iter_weights(recipe: Any) -> Iterator[tuple[str, str]]:
 
 
 def describe_software(meta: Mapping[str, Any]) -> dict[str, str]:
-    """Return topic -> text: the versions that made an artifact, and the commit and options of the user's code."""
-    versions, facts = dict(meta["software"]), {}
+    """Return topic -> text: an artifact's precision and software, and the commit and options of the user's code."""
+    versions = dict(meta["software"])
+    facts = {"precision": meta.get("precision", "")}
     for name, record in meta.get("user_code", {}).items():
         changes = ", with uncommitted changes" if record.get("modified") else ""
         facts["code"] = f"{name} at commit {record['commit']}{changes}" if "commit" in record else f"{name}, not in Git"

@@ -4,5 +4,5 @@
 up in them. It is the base of `Library`, and all that planning uses.
 
 - A dataset's videos: `listings`, `dataset_listings`, `video_metadata`; `selection` picks some by name.
-- A feature's options: `variants`, `omitted_defaults`, `recorded_weights`.
+- A feature's options: `variants`, `omitted_defaults`, `stored_precision`, `recorded_weights`.
 """

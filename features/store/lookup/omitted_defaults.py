@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, get_args
 
 from features.errors import ConfigError
 from features.registry import BUILTIN, find, names
+from features.store.lookup.stored_precision import configured_parameters
 from features.user_code.references import is_reference
 
 if TYPE_CHECKING:
@@ -44,6 +45,7 @@ def restore_defaults(recipe: Any, plugins: Defaults | None = None) -> Any:
         return recipe
     restored = {name: restore_defaults(entry, plugins) for name, entry in recipe.items()}
     if is_recipe(recipe):
+        restored["parameters"] = configured_parameters(restored)
         for option, default in _defaults_of(recipe["kind"], recipe["backend"], plugins or {}).items():
             _set_default(restored["parameters"], option, default)
     return restored

@@ -116,10 +116,12 @@ def test_lbrspr_working_size_matches_the_reference_after_rescaling(shared, golde
 
 @pytest.mark.gpu
 @pytest.mark.shared
-def test_a_gpu_gives_the_same_flow(shared, golden):
+@pytest.mark.parametrize(("precision", "tolerance"), [("float32", 1e-3), ("auto", 2e-2)])
+def test_a_gpu_gives_the_same_flow(precision, tolerance, shared, golden):
     if not torch.cuda.is_available():
         pytest.skip("no CUDA device")
     frames = np.repeat(np.stack([golden["frame1"], golden["frame2"]])[..., None], 3, axis=-1)
     context = Context("ucsdped2", (shared / "weights",), {"frames": FramesRecipe()})
-    flow = RaftBackend(FlowRecipe.resolve("raft-small", context), Machine("cuda:0")).pairs(frames[:1], frames[1:])[0]
-    assert np.abs(flow - golden["flow_native_it12"].astype(np.float32)).max() < 1e-3
+    recipe = FlowRecipe.resolve({"preset": "raft-small", "precision": precision}, context)
+    flow = RaftBackend(recipe, Machine("cuda:0")).pairs(frames[:1], frames[1:])[0]
+    assert np.abs(flow - golden["flow_native_it12"].astype(np.float32)).max() < tolerance

@@ -23,9 +23,10 @@ def settings():
     return [*(operation.fp32_precision for operation in operations), *older]
 
 
-def test_tf32_is_allowed_on_the_gpu_only_and_within_its_block():
+@pytest.mark.parametrize("precision", ["auto", "tf32"])
+def test_tf32_is_allowed_on_the_gpu_only_and_within_its_block(precision):
     before = settings()
-    with deterministic_float32("tf32"):
+    with deterministic_float32(precision):
         with deterministic_float32():
             assert settings() == ["ieee"] * 4 + ["highest", False, False]
         assert settings() == ["tf32", "tf32", "tf32", "ieee", "high", True, True]
@@ -41,13 +42,13 @@ def test_tf32_is_allowed_on_the_gpu_only_and_within_its_block():
         ("boxes", {"preset": "mmdet-yolox-s", **RANDOM}),
     ],
 )
-def test_tf32_changes_the_key_and_float32_does_not(kind, entry):
-    default, full, tf32 = (
+def test_only_auto_has_the_key_of_the_default(kind, entry):
+    default, auto, full, tf32 = (
         resolve(read_config({"features": {kind: entry | more}, "models": []}), "plaza").feature(kind)
-        for more in ({}, {"precision": "float32"}, {"precision": "tf32"})
+        for more in ({}, {"precision": "auto"}, {"precision": "float32"}, {"precision": "tf32"})
     )
     assert "precision" not in str(default.frozen())
-    assert default.digest == full.digest != tf32.digest
+    assert default.digest == auto.digest and len({auto.digest, full.digest, tf32.digest}) == 3
 
 
 def test_onnxruntime_is_allowed_tf32(tmp_path, monkeypatch):
@@ -65,6 +66,6 @@ def test_onnxruntime_is_allowed_tf32(tmp_path, monkeypatch):
     monkeypatch.setattr("onnxruntime.InferenceSession", Session)
     entry = {"backend": "onnx", "weights": heatmap_net(tmp_path / "net.onnx").name}
     context = Context("folder", (tmp_path,), {"frames": FRAMES, "boxes": DETECTOR_BOXES})
-    for precision in ("float32", "tf32"):
+    for precision in ("auto", "float32", "tf32"):
         find("feature", "poses").resolve(entry | {"precision": precision}, context).load(Machine("cuda:0"))
-    assert requested == [0, 1]
+    assert requested == [0, 0, 1]

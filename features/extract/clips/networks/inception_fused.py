@@ -51,7 +51,8 @@ class FusedBlock(nn.Module):
         self.first = Convolution(weight, bias, (1, 1, 1), (0, 0, 0), relu=True, dtype=dtype)
         self.pool = block.b3a
         self.second: Any = nn.ModuleList([block.b1b, block.b2b, block.b3b])
-        self.widths = [conv.out_channels for conv in (*first, *(unit.conv3d for unit in self.second))]
+        second = [unit.conv3d for unit in (block.b1b, block.b2b, block.b3b)]
+        self.widths: list[int] = [conv.out_channels for conv in (*first, *second)]
 
     def forward(self, maps: Tensor) -> Tensor:
         """Return the concatenated branches, as a view."""

@@ -16,6 +16,7 @@ from features.extract.clips.recipe import ClipsRecipe
 from features.extract.clips.table import concatenate_rows
 from features.extract.feature import Machine, VideoInput
 from features.extract.frames.recipe import FramesRecipe
+from features.extract.runtime.precision import in_float32
 from features.recipe import Context
 from features.registry import did_you_mean
 from features.video.reading import make_index
@@ -99,7 +100,8 @@ def verify_weights(name: str, weights: Path, reference: Path, machine: Machine) 
 def compute_features(path: Path, recipe: ClipsRecipe, machine: Machine) -> np.ndarray:
     """Compute the first crop's float32 (clips, channels) features of a video file, without a store."""
     video = VideoInput(Video(path.name, path, "test"), make_index(path), recipe.frames.sampling, {}, None)
-    return concatenate_rows(list(recipe.source.load(machine).clips(video, lambda frames: None))).features[:, 0]
+    backend = in_float32(recipe.source).load(machine)  # so that one tolerance serves every device
+    return concatenate_rows(list(backend.clips(video, lambda frames: None))).features[:, 0]
 
 
 def reference_recipe(reference: ReferenceFeatures, weights: Path) -> ClipsRecipe:

@@ -1,5 +1,6 @@
 """Resizing of frames on a GPU, with the same bits as on the host."""
 
+import logging
 from functools import cache
 
 import numpy as np
@@ -7,6 +8,8 @@ import numpy as np
 from features.extract.clips.preprocessing.transforms import PILLOW_FILTERS, resize_image, target_size
 from features.extract.clips.preprocessing.view import Resize
 from features.extract.runtime.devices import inference
+
+LOGGER = logging.getLogger(__name__)
 
 
 @cache
@@ -20,12 +23,19 @@ def resizes_on_device(height: int, width: int, resize: Resize, device: str) -> b
     if device == "cpu" or resize.filter not in PILLOW_FILTERS or is_unchanged:
         return False
 
-    from features.extract.runtime.kernels.support import has_kernels
+    from features.extract.runtime.kernels.support import has_kernels, trying_kernels
 
     if not has_kernels(device):
         return False
     noise = np.random.default_rng(0).integers(0, 256, (1, height, width, 3), np.uint8)
-    return np.array_equal(resize_on_device(noise, resize, device)[0].transpose(1, 2, 0), resize_image(noise[0], resize))
+    with trying_kernels(device):
+        resized = resize_on_device(noise, resize, device)[0].transpose(1, 2, 0)
+        if np.array_equal(resized, resize_image(noise[0], resize)):
+            return True
+        LOGGER.warning(
+            "the GPU does not resize frames of %d x %d as Pillow does, so the CPU resizes them", width, height
+        )
+    return False
 
 
 def resize_on_device(frames: np.ndarray, resize: Resize, device: str) -> np.ndarray:

@@ -22,5 +22,6 @@ def _kernel_layer(dtype: torch.dtype, layer: nn.Module, relu: bool) -> nn.Module
     if isinstance(layer, nn.InstanceNorm2d):
         return InstanceNorm(layer.eps, relu)
     if isinstance(layer, nn.Conv2d | nn.Conv3d):
+        assert not isinstance(layer.padding, str)
         return Convolution(layer.weight, layer.bias, layer.stride, layer.padding, relu, dtype)
     return None

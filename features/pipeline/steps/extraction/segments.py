@@ -197,7 +197,8 @@ class SegmentedExtraction:
         extractor = self._work.loaded_extractor()
         with ExitStack() as stack:
             source = self._input(segment, at_once, stack)
-            writer = self._folder.create(_key(file), max(1, self._work.threads // at_once), self._work.recipe)
+            threads = max(1, self._work.threads // at_once)
+            writer = self._folder.create(_key(file), threads, self._work.recipe, self._work.precision)
             out = SegmentWriter(stack.enter_context(writer), origin=segment.start - len(segment.lead))
             index, reads = stack.enter_context(logged_reads(source.index))
             stack.enter_context(plugins_on(self._work.machine.device, self._work.recipe))

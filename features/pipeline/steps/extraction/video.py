@@ -15,10 +15,12 @@ from features.extract.clips.function import FunctionBackend
 from features.extract.feature import Extractor, VideoInput
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.motion.bursts import is_stamped_in_bursts
+from features.extract.motion.recipe import MotionRecipe
 from features.extract.runtime.devices import configure_machine
 from features.extract.runtime.fallbacks import collect_fallbacks
 from features.extract.runtime.gpu_order import device_of_run
 from features.extract.runtime.own_code import plugins_on
+from features.extract.runtime.precision import recorded_precision
 from features.extract.user_function import noting_opened_files
 from features.pipeline.jobs.job import raise_if_cancelled
 from features.pipeline.jobs.job_logging import LOGGER
@@ -114,6 +116,12 @@ class Extraction:
         networks = sum(backend.uses_gpu for backend in self.recipe.backends)
         return "cpu" if self._fallbacks >= networks else f"{self.machine.device}+cpu"
 
+    @property
+    def precision(self) -> str:
+        """The precision in which the loaded built-in networks compute; "" if the feature has none."""
+        own_flow = [self.recipe.flow] if isinstance(self.recipe, MotionRecipe) else []
+        return recorded_precision(self.device, [self.recipe, *self.recipe.backends, *own_flow])
+
     def write(
         self, video: Video, index: VideoIndex, into: Store, progress: Callable[[int], None] = _no_progress
     ) -> int:
@@ -129,7 +137,7 @@ class Extraction:
             extractor = self.loaded_extractor()
             source = opened.source
             with (
-                self.create(opened, into) as out,
+                self.create(opened, into, self.precision) as out,
                 plugins_on(self.machine.device, self.recipe),
                 noting_opened_files(out),
             ):
@@ -191,8 +199,11 @@ class Extraction:
             LOGGER.info("%s: an earlier version used wrong timestamps for its %s; recomputing", video.id, self.name)
 
     @contextmanager
-    def create(self, video: OpenVideo, into: Store) -> Iterator[ArtifactWriter]:
-        """Yield the writer of a video's artifact, and commit it unless the video's files changed in the meantime."""
+    def create(self, video: OpenVideo, into: Store, precision: str = "") -> Iterator[ArtifactWriter]:
+        """Yield the writer of a video's artifact, and commit it unless the video's files changed in the meantime.
+
+        An artifact that is joined from segments gets its `precision` from them.
+        """
         if self.machine.device != "cpu":
             self.loaded_extractor()  # only loading reveals a fallback, and a job that joins segments may not have
 
@@ -203,6 +214,7 @@ class Extraction:
             inputs=video.inputs,
             names=video.source.names,
             device=device_of_run(self.device),
+            precision=precision,
             threads=self.threads,
         ) as out:
             yield out

@@ -2,6 +2,7 @@
 
 import os
 from copy import deepcopy
+from functools import partial
 
 import numpy as np
 import pytest
@@ -10,10 +11,10 @@ from PIL import Image
 from torch import nn
 
 from features.extract.clips.networks import inception, inception_fused
-from features.extract.flow import raft_fused, raft_kernels
+from features.extract.flow import raft_backend, raft_fused, raft_kernels
 from features.extract.flow.raft_network import Raft, RaftEncoding
 from features.extract.runtime.accelerate import optimize_for_inference
-from features.extract.runtime.kernels import convolution
+from features.extract.runtime.kernels import convolution, pooling, support
 from features.extract.runtime.kernels.layers import use_kernels
 from features.extract.runtime.kernels.layout import new_maps
 from features.extract.runtime.kernels.resizing import resize_like_pillow
@@ -31,6 +32,14 @@ def _seeded():
     torch.manual_seed(0)
     with torch.no_grad():
         yield
+
+
+@pytest.fixture
+def large_steps(monkeypatch):
+    """The interpreter's time goes by the number of steps."""
+    if DEVICE == "cpu":
+        monkeypatch.setattr(convolution, "choose_tile", lambda inputs, outputs: convolution.Tile(512, 256, 256, 4, 2))
+        monkeypatch.setattr(raft_kernels, "BLOCK", 2**15)
 
 
 def on_kernels(*layers):
@@ -127,11 +136,8 @@ def test_the_layers_of_i3d_at_odd_sizes(variant):
 
 
 @pytest.mark.parametrize(("size", "batch"), [("small", 1), ("large", 1), ("small", 0)], ids=["small", "large", "local"])
-def test_the_updates_of_raft(size, batch, monkeypatch):
+def test_the_updates_of_raft(size, batch, large_steps):
     """Steps of several cells make the look-up leave the frame. Without a budget, it correlates patches."""
-    if DEVICE == "cpu":  # the interpreter's time goes by the number of steps
-        monkeypatch.setattr(convolution, "choose_tile", lambda inputs, outputs: convolution.Tile(512, 256, 256, 4, 2))
-        monkeypatch.setattr(raft_kernels, "BLOCK", 2**15)
     network = Raft(size)
     network.model.update_block.flow_head.conv2.bias.copy_(torch.tensor([3.3, -5.6]))
     encoded = network.encode(torch.rand(2, 3, 128, 136) * 2 - 1)
@@ -147,3 +153,50 @@ def test_the_updates_of_raft(size, batch, monkeypatch):
     motion = expected.mean((2, 3), keepdim=True)
     assert error(actual - motion, expected - motion) < (0.1 if size == "small" else NETWORK_ERROR)
     assert (actual - expected).abs().max() < 0.1
+
+
+def checked_raft():
+    network = optimize_for_inference(Raft("small").to(DEVICE), "float16")
+    run_sample = partial(raft_backend._run_sample, torch.device(DEVICE))
+    return support.checked_kernels(network, partial(raft_backend._fuse, 1), run_sample, DEVICE, "float16")
+
+
+def checked_i3d():
+    layers = init_random(lambda: inception.InceptionI3d(3, "slash"), 0).layers()
+    if DEVICE == "cpu":
+        layers = layers[:2]
+    network = optimize_for_inference(layers.to(DEVICE), "float16")
+    return support.checked_kernels(
+        network, inception._fuse, partial(inception._run_sample, 3, DEVICE), DEVICE, "float16"
+    )
+
+
+def shifted(launch, position):
+    """Plant a fault in a kernel: one of its numbers is off by one."""
+
+    def faulty(kernel, programs, *arguments, **options):
+        arguments = list(arguments)
+        arguments[position] += 1
+        launch(kernel, programs, *arguments, **options)
+
+    return faulty
+
+
+@pytest.mark.parametrize(
+    ("load", "fault"),
+    [
+        pytest.param(checked_raft, None, marks=pytest.mark.slow),
+        pytest.param(checked_raft, (raft_kernels, "reset_state", lambda *_: None), marks=pytest.mark.slow),
+        (checked_i3d, None),
+        (checked_i3d, (pooling, "launch", shifted(pooling.launch, 16))),
+    ],
+    ids=["raft", "raft without its reset gate", "i3d", "i3d with shifted pools"],
+)
+def test_the_check_of_a_network_finds_a_planted_fault(load, fault, large_steps, monkeypatch, caplog):
+    monkeypatch.setattr(support, "has_kernels", lambda device: True)
+    monkeypatch.setattr(support, "_FAILED_DEVICES", set())
+    if DEVICE == "cpu":
+        monkeypatch.setattr(inception, "SAMPLE_CLIP", (4, 14, 18))
+    if fault:
+        monkeypatch.setattr(*fault)
+    assert (load() is None) == ("differ from torch's layers" in caplog.text) == bool(fault)

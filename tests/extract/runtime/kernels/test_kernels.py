@@ -14,17 +14,24 @@ from tests.support.paths import PROJECT
 pytestmark = pytest.mark.skipif(not find_spec("triton"), reason="only torch's CUDA build has Triton")
 
 
-def run_kernel_tests(**variables):
-    command = [sys.executable, "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider"]
+def run_kernel_tests(*options, file="on_triton.py", **variables):
+    command = [sys.executable, "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider", *options]
     environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")} | variables
-    tests = Path(__file__).with_name("on_triton.py")
+    tests = Path(__file__).with_name(file)
     result = subprocess.run([*command, tests], cwd=PROJECT, env=environment, capture_output=True, text=True)
     assert result.returncode == 0, result.stdout[-6000:] + result.stderr[-2000:]
 
 
 @pytest.mark.integration
-def test_in_the_interpreter():
-    run_kernel_tests(TRITON_INTERPRET="1")
+@pytest.mark.parametrize("selected", ["not slow", pytest.param("slow", marks=pytest.mark.slow)])
+def test_in_the_interpreter(selected):
+    run_kernel_tests("-m", selected, TRITON_INTERPRET="1")
+
+
+@pytest.mark.slow
+@pytest.mark.integration
+def test_they_compile_for_every_card(tmp_path):
+    run_kernel_tests(file="on_compiler.py", TRITON_CACHE_DIR=str(tmp_path))
 
 
 @pytest.mark.gpu
