@@ -8,12 +8,11 @@ from unittest.mock import patch
 
 import cv2
 import numpy as np
-import onnxruntime
 import torch
 from torch.nn.modules.module import register_module_forward_hook
-from torch.utils._pytree import tree_leaves
 
 from features.extract.feature import Machine
+from features.extract.runtime import onnx_session
 from features.store.store import Store
 from tests.extract.boxes.boxes_conformance import ArrayVideo, MockFlow
 from tests.extract.poses.poses_conformance import Boxes
@@ -38,7 +37,7 @@ def moving_texture(frames: int, height: int, width: int) -> ArrayVideo:
 def recorded_outputs() -> Iterator[list[np.ndarray]]:
     """Record the floating-point outputs of ONNX sessions, and of torch's convolutions and linear layers."""
     outputs: list[np.ndarray] = []
-    real_run = onnxruntime.InferenceSession.run
+    real_run = onnx_session.run_session  # whether the inputs are on the host, or bound on a device
 
     def after_layer(layer: torch.nn.Module, inputs: Any, output: Any) -> None:
         if isinstance(layer, torch.nn.Conv2d | torch.nn.ConvTranspose2d | torch.nn.Linear):
@@ -46,10 +45,10 @@ def recorded_outputs() -> Iterator[list[np.ndarray]]:
 
     def run(*args: Any) -> Any:
         results = real_run(*args)
-        outputs.extend(np.array(result) for result in tree_leaves(results))
+        outputs.extend(np.array(result) for result in results)
         return results
 
-    with register_module_forward_hook(after_layer), patch.object(onnxruntime.InferenceSession, "run", run):
+    with register_module_forward_hook(after_layer), patch.object(onnx_session, "run_session", run):
         yield outputs
 
 
