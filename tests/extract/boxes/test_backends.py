@@ -174,7 +174,7 @@ class TestImport:
         assert (len(boxes), len(offsets), offsets[1], len(clips)) == (3790, 181, 19, 12)
 
 
-NETWORKS = {"yolox_nano.onnx": (1, "yolox", False), "rtmdet_nano.onnx": (3, "boxes", True)}
+NETWORKS = {"yolox_nano.onnx": (3, "yolox", False), "rtmdet_nano.onnx": (3, "boxes", True)}
 NANODET = "nanodet.onnx"
 
 

@@ -52,7 +52,7 @@ def test_grid_is_ordered_by_stride_then_row():
 def test_raw_yolox_row_holds_offset_log_size_and_probabilities():
     output = np.zeros((42, 7), np.float32)
     output[33] = [0.5, 0.25, np.log(2), 0, 0.9, 0.5, 0.8]
-    boxes = decode_raw_yolox(output, 64, 32, 0.4)
+    (boxes,) = decode_raw_yolox(output[None], 64, 32, 0.4)
     # Cell 33: stride 16, column 1, row 0; centre (24, 4), 32 x 16.
     np.testing.assert_allclose(boxes, [[8, -4, 40, 12, 0.45, 0], [8, -4, 40, 12, 0.72, 1]], atol=1e-5)
 
@@ -121,3 +121,11 @@ def test_non_max_suppression_is_idempotent_and_leaves_low_iou(seed, count):
     overlapping = (box_iou(kept, kept) > 0.45) & (kept[:, None, 5] == kept[None, :, 5])
     assert (np.diff(kept[:, 4]) <= 0).all() and not np.triu(overlapping, 1).any()
     np.testing.assert_array_equal(non_max_suppression(kept, 0.45, 100), kept)
+
+
+def test_raw_yolox_gives_each_image_of_a_batch_its_own_boxes():
+    outputs = np.random.default_rng(0).random((5, 42, 8), np.float32)
+    outputs[[0, 2, 4], :, 4] = 0  # nothing in the first, the middle and the last image
+    tables = decode_raw_yolox(outputs, 64, 32, 0.4)
+    assert [len(table) > 0 for table in tables] == [False, True, False, True, False]
+    np.testing.assert_equal(tables, [decode_raw_yolox(output[None], 64, 32, 0.4)[0] for output in outputs])

@@ -160,12 +160,11 @@ def test_a_frame_that_fits_into_a_tile_is_detected_once():
 @pytest.mark.shared
 def test_the_tiles_of_a_frame_are_one_batch(shared, monkeypatch):
     extractor = resolve({"preset": "yolo-nano", "tile": 160}, weights=(shared / "weights",)).load(Machine(batch=16))
-    extractor.backends[0][0].batch, batches, run = 16, [], onnx.run_padded  # as if its batch size were dynamic
+    batches, run = [], onnx.run_padded
 
     def record(session, name, images, normalisation):
         batches.append(len(images))
-        outputs = (run(session, name, one[None], normalisation) for one in images)
-        return [np.concatenate(each) for each in zip(*outputs, strict=True)]
+        return run(session, name, images, normalisation)
 
     monkeypatch.setattr(onnx, "run_padded", record)
     video = SimpleNamespace(index=SimpleNamespace(reader="pyav"))
