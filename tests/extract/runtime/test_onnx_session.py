@@ -40,6 +40,19 @@ def test_unusable_gpu_is_logged_if_auto_detected(tmp_path, reason, caplog):
     assert line.startswith(f"{problem}, falling back to the CPU; {remedy}")
 
 
+@pytest.mark.skipif(CUDA not in onnxruntime.get_available_providers(), reason="needs the GPU build of onnxruntime")
+def test_opening_a_session_shows_errors_but_not_the_search_for_a_plugin(tmp_path, monkeypatch, capfd):
+    monkeypatch.setattr("features.extract.runtime.onnx_session.load_cuda_libraries", lambda onnxruntime: [])
+    path = str(heatmap_net(tmp_path / "net.onnx"))
+    session = open_session(path, "net.onnx", Machine("cuda:0", required=False))
+    printed = "".join(capfd.readouterr())
+    assert "No registered plugin" not in printed
+    assert ("error" in printed.lower()) == (session.get_providers() == [CPU])
+
+    onnxruntime.InferenceSession(path, providers=[(CUDA, {"device_id": 0}), CPU])  # others keep their warnings
+    assert "No registered plugin" in capfd.readouterr().err
+
+
 def test_session_uses_the_jobs_thread_count(tmp_path, monkeypatch):
     monkeypatch.setenv("OMP_NUM_THREADS", "3")
     session = open_session(str(heatmap_net(tmp_path / "net.onnx")), "net.onnx", Machine())
