@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 import torch
 
+from features.errors import Transient
 from features.extract.feature import Machine
 from features.extract.flow.raft_network import CorrelationPyramid, Raft
 from features.extract.frames.recipe import FramesRecipe
@@ -42,11 +43,12 @@ def resolve(kind: str, entry: dict[str, Any], context: Context, **options: str) 
 
 
 @pytest.mark.parametrize(("kind", "entry"), NETWORKS)
-def test_only_half_precision_changes_the_key(kind: str, entry: dict[str, Any], context: Context) -> None:
+def test_each_precision_but_auto_changes_the_key(kind: str, entry: dict[str, Any], context: Context) -> None:
     default = resolve(kind, entry, context)
     assert "precision" not in str(default.content())
-    assert resolve(kind, entry, context, precision="float32").digest == default.digest
-    assert len({default.digest, *(resolve(kind, entry, context, precision=half).digest for half in TOLERANCES)}) == 3
+    assert resolve(kind, entry, context, precision="auto").digest == default.digest
+    others = [resolve(kind, entry, context, precision=precision) for precision in ("float32", *TOLERANCES)]
+    assert len({recipe.digest for recipe in (default, *others)}) == 4
 
 
 @pytest.mark.integration
@@ -66,13 +68,10 @@ def test_half_precision_is_close_to_float32(
 
 @pytest.mark.integration
 @pytest.mark.parametrize(("kind", "entry"), [NETWORKS[0], NETWORKS[2]])
-def test_auto_has_a_key_of_its_own_and_the_bits_of_float32_on_a_cpu(kind, entry, context, tmp_path):
-    recipes = {name: resolve(kind, entry, context, precision=name) for name in ("auto", "float32", "float16")}
-    assert len({recipe.digest for recipe in recipes.values()}) == 3
+def test_auto_has_the_bits_of_float32_on_a_cpu(kind, entry, context, tmp_path):
+    recipes = {name: resolve(kind, entry, context, precision=name) for name in ("auto", "float32")}
     video = moving_texture(2, 96, 128)
-    results = [
-        extract(recipes[name], recipes[name].load(Machine()), video, tmp_path / name) for name in list(recipes)[:2]
-    ]
+    results = [extract(recipes[name], recipes[name].load(Machine()), video, tmp_path / name) for name in recipes]
     np.testing.assert_equal(*results)
 
 
@@ -130,3 +129,12 @@ def test_emulated_bfloat16_warns_once(flags, warnings, tmp_path, monkeypatch, ca
     for precision in ("float32", "bfloat16", "bfloat16"):
         NumpyRunner(torch.nn.Linear(2, 2), "cpu", precision)(np.ones((1, 2)))
     assert caplog.text.count("slower on this CPU") == warnings
+
+
+@pytest.mark.integration
+def test_an_overflow_of_raft_is_not_stored_as_missing_flow(context, tmp_path):
+    recipe = resolve(*NETWORKS[0], context, precision="float16")
+    backend = recipe.load(Machine())
+    backend.network.model.update_block.flow_head.conv2.bias.data[0] = 1e5
+    with pytest.raises(Transient, match="range of float16; check its weights, or set precision: float32"):
+        extract(recipe, backend, moving_texture(2, 96, 128), tmp_path)

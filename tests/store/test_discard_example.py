@@ -14,7 +14,8 @@ from tests.support.sample_store import Dis, put
 from tests.video.numbered import write_video
 
 
-def test_a_wrong_artifact_is_discarded_with_its_dependants(tmp_path, monkeypatch):
+@pytest.mark.parametrize("options", [[], ["--tolerance", "0.3"]])
+def test_a_wrong_artifact_is_discarded_with_its_dependants(options, tmp_path, monkeypatch):
     store = Store(tmp_path / "store", create=True)
     wrong, sound, model, scores = (digit * 64 for digit in "1234")
     for kind, key, inputs in [
@@ -26,9 +27,12 @@ def test_a_wrong_artifact_is_discarded_with_its_dependants(tmp_path, monkeypatch
     ]:
         with store.create(kind, key, recipe=Dis(), inputs=inputs):
             pass
-    results = [{"key": wrong, "largest": {"flow": math.inf}}, {"key": sound, "largest": {"flow": 0.0}}]
+    results = [
+        {"key": wrong, "largest": {"flow": math.inf}, "wrong": ["flow"]},
+        {"key": sound, "largest": {"flow": 0.25}, "wrong": []},
+    ]
     (tmp_path / "results.json").write_text(json.dumps(results))
-    monkeypatch.setattr("sys.argv", ["discard", str(store.path), str(tmp_path / "results.json")])
+    monkeypatch.setattr("sys.argv", ["discard", str(store.path), str(tmp_path / "results.json"), *options])
     discard_artifacts.main()
     assert [stored.key for stored in store.artifacts()] == [sound]
 

@@ -101,10 +101,12 @@ def test_command_prints_kind_video_array_and_difference(finished: Lab, capsys: p
     assert main(["verify", "--recompute", "100%", "--json"]) == 0
     results = [RecomputeDifference(**each) for each in json.loads(capsys.readouterr().out)]
     assert {each.video for each in results if each.largest.get("flow")} == {"test/läufer"}
+    assert [(each.video, each.wrong) for each in results if each.wrong] == [("test/läufer", ["flow"])]
     assert main(["verify", "--recompute", "100%"]) == 0
     lines = [line.split() for line in capsys.readouterr().out.splitlines()]
     assert ["flow", "test/läufer", "flow", "1"] in lines
     assert lines[0] == ["kind", "video", "array", "largest", "difference"]
+    assert " ".join(lines[-1]) == "wrong: flow of test/läufer differs by more than devices do, in flow"
 
 
 def test_only_the_named_artifact_is_recomputed(finished: Lab, capsys: pytest.CaptureFixture[str]) -> None:
