@@ -1,4 +1,4 @@
-"""Manifests of version 1, in which trials shared a name, give the same reads as in their release."""
+"""Manifests of each version give the same reads as in their release. In version 1, trials shared a name."""
 
 import json
 from dataclasses import replace
