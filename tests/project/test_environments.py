@@ -71,12 +71,13 @@ def install(monkeypatch: pytest.MonkeyPatch) -> ModuleType:
         return "failed" if len(module.calls) in module.failing else ""
 
     module.install, module.is_installed, module.DRIVERS = pip, lambda package: False, ()
+    module.built_packages = list
     module.sys = SimpleNamespace(platform="linux")
     return module
 
 
 CPU = ["https://download.pytorch.org/whl/cpu torch==2.16.0+cpu torchvision==0.29.2", "torch-cpu"]
-CUDA12 = ["https://download.pytorch.org/whl/cu126 torch==2.14.1+cu126 torchvision==0.29.2", "torch-cuda12"]
+CUDA12 = ["https://download.pytorch.org/whl/cu126 torch==2.14.1+cu126 torchvision==0.29.1", "torch-cuda12"]
 
 
 @pytest.mark.parametrize(
@@ -134,29 +135,28 @@ def test_macos_gets_the_cpu_builds_of_pypi(install: Any) -> None:
 @pytest.mark.parametrize(
     ("version", "build"), [("2.13.0+cpu", "cpu"), ("2.13.0+cu126", "cuda12"), ("2.13.0", "cuda13")]
 )
-def test_switching_builds_uninstalls_the_previous_one(install: Any, version: str, build: str, monkeypatch: Any) -> None:
-    removed = []
-    monkeypatch.setattr(install.subprocess, "run", lambda words, check: removed.append(words[-3:]))
+def test_only_another_build_replaces_the_installed_one(install: Any, version: str, build: str) -> None:
+    replaced = []
+    install.replace_build = replaced.append
     install.is_installed = ["torch", "onnxruntime"].__contains__
     install.distribution = lambda name: SimpleNamespace(version=version)
-    install.distributions = lambda: [SimpleNamespace(name=name) for name in ("numpy", "nvidia-cudnn-cu13")]
-    install.install_torch(build)
-    assert removed == []
-    install.install_torch("cuda12" if build == "cpu" else "cpu")
-    assert removed == [["torch", "onnxruntime", "nvidia-cudnn-cu13"]]
+    builds = ["cpu", "cuda12", "cuda13"]
+    for each in builds:
+        install.install_torch(each)
+    assert replaced == [each for each in builds if each != build]
 
 
 @pytest.mark.parametrize("build", ["auto", "cuda"])
 @pytest.mark.parametrize(("version", "calls"), [("2.13.0+cu126", CUDA12), ("2.13.0", ["torch-cuda"])])
 def test_an_update_on_a_login_node_keeps_the_cuda_build(install: Any, build: str, version: str, calls: Any) -> None:
-    removed, present = [], ["torch", "onnxruntime-gpu"]
-    install.subprocess = SimpleNamespace(run=lambda words, check: removed.append(words[words.index("--yes") + 1 :]))
+    replaced, present = [], ["torch", "onnxruntime-gpu"]
+    install.replace_build = replaced.append
     install.is_installed, install.distribution = present.__contains__, lambda name: SimpleNamespace(version=version)
     assert install.install_torch(build) == ""
-    assert (install.calls, removed) == (calls, [])
+    assert (install.calls, replaced) == (calls, [])
     present.append("onnxruntime")  # which has overwritten the GPU build
     install.install_torch(build)
-    assert removed == ([] if build == "auto" else [["onnxruntime", "onnxruntime-gpu"]])
+    assert replaced == ([] if build == "auto" else [install.installed_build()])
 
 
 def test_setup_downloads_no_weights(install: Any, tmp_path: Path) -> None:
