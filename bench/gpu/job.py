@@ -9,11 +9,10 @@ from typing import Any
 
 from bench.gpu.inputs import Footage, shipped_entry, untrained_entry
 from bench.gpu.settings import Settings
-from features.cluster.resources import FEEDING_CORES
 from features.config.resolve import resolve
 from features.config.schema import Config, read_config
 from features.datasets.base import Video
-from features.pipeline.estimates.measurements import measured_rates
+from features.pipeline.estimates import costs, gpu
 from features.pipeline.steps.extract import ExtractionJob
 from features.pipeline.steps.extraction.video import Extraction
 from features.pipeline.steps.extraction.worker_pool import WorkerPool
@@ -43,8 +42,11 @@ def requested_cores(settings: Settings, config: Config, feature: str) -> int:
     if not settings.on_gpu:
         return 1
     recipe = resolve(config, "folder").feature(feature)
-    needed = measured_rates(config.work, update_cache=False).cores(recipe)
-    return min(max(FEEDING_CORES, needed), usable_cores())
+    width, height = settings.sizes.frames["480p"]
+    megapixels = width * height / 1e6
+    decoding = costs.decoding_seconds("h264", megapixels) + costs.TO_RGB * megapixels
+    host = decoding + gpu.host_seconds(recipe, height, width)
+    return min(int(gpu.feeding_cores(host, gpu.network_seconds(recipe, height, width))), usable_cores())
 
 
 class StandingJob(ExtractionJob):

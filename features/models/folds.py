@@ -124,6 +124,10 @@ class FoldsRecipe(ModelRecipe):
         """Whether the wrapped model benefits from a GPU."""
         return self.model.uses_gpu
 
+    def _training_steps(self, workload: Workload) -> float | None:
+        steps = self.model._training_steps(workload)
+        return None if steps is None else steps * (self._held_out_folds or 1)
+
     def estimated_training_seconds(self, workload: Workload) -> float | None:
         """Estimate one training per fold, each as if it had all videos."""
         seconds = self.model.estimated_training_seconds(workload)

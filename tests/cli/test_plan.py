@@ -81,7 +81,7 @@ def test_footnote_names_the_assumed_speed_of_a_gpu(plan, device, flow, measured,
     monkeypatch.setattr(Forecast, "measured", lambda self, rule: measured and rule == "flow")
     code, out, _ = plan("--config", f"device={device}", f"flow={flow}")
     assert code == 0 and "has not been timed" in out
-    assert ("~ assumes a GPU 20 times as fast as one core" in out) == is_named
+    assert ("~ assumes a GPU as fast as an H200" in out) == is_named
 
 
 def test_planning_computes_nothing_and_saves_no_plan(plan: PlanCommand) -> None:

@@ -20,11 +20,13 @@ CONFIG = read_config(
 
 @pytest.fixture
 def host(tmp_path, monkeypatch):
-    def workflow(cores, gpus, *jobs):
+    def workflow(cores, gpus, *jobs, needed=16):
         monkeypatch.setattr(resources, "gpu_files", lambda: [Path(f"/dev/nvidia{n}") for n in range(gpus)])
         batches = {name: [batch(name)] for name in jobs if name in CONFIG.features}
         batches["train"] = [replace(batch(name), name=name) for name in jobs if name not in batches]
-        plan = plan_in(tmp_path, CONFIG, frozen=resolve(CONFIG, "plaza").frozen(), gpus={"clips": 0}, batches=batches)
+        plan = plan_in(
+            tmp_path, CONFIG, frozen=resolve(CONFIG, "plaza").frozen(), gpus={"clips": needed}, batches=batches
+        )
         return Workflow(plan, resources.resources_of_run("auto", ResourceSettings(cores=cores)))
 
     return workflow
@@ -45,6 +47,10 @@ def test_gpus_share_the_cores_and_leave_some_for_cpu_jobs(host, cores, gpus, alo
     assert host(cores, gpus, "clips", "motion").threads("clips") == beside
     assert training_cores(mixed, "unusual") == left
     assert [mixed.priority(rule) for rule in ("clips", "train", "motion")] == [1, 1, 0]
+
+
+def test_a_feature_takes_no_more_of_its_share_than_it_needs(host):
+    assert host(16, 1, "clips", "motion", needed=5).threads("clips") == 5
 
 
 def test_models_keep_all_cores_without_a_gpu_job_or_on_a_cluster(host):

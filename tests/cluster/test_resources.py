@@ -269,7 +269,7 @@ def test_job_uses_its_allocated_cores(monkeypatch: pytest.MonkeyPatch) -> None:
     assert resources_of_job("cuda") == Resources("cuda", cores=6, feeding=6, gpus=1, plain=6)
     monkeypatch.delenv("SLURM_CPUS_PER_TASK")  # another scheduler
     assert resources_of_job("cpu") == Resources(
-        "cpu", cores=resources.JOB_CORES, feeding=resources.FEEDING_CORES, gpus=0
+        "cpu", cores=resources.JOB_CORES, feeding=resources.FEEDING_CORES, gpus=0, most=resources.JOB_CORES
     )
 
 
@@ -283,7 +283,15 @@ def test_no_job_asks_for_more_than_the_cluster_grants(tmp_path: Path) -> None:
     assert [workflow.memory(2000)(new, attempt=number, threads=8) for number in (1, 2)] == [2500, 3000]
 
 
-def test_gpu_job_gets_its_measured_number_of_cores(tmp_path: Path) -> None:
+def test_without_known_nodes_a_gpu_job_gets_at_most_the_cores_of_a_training(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PATH", "")
+    monkeypatch.delenv("SLURM_CPUS_PER_TASK", raising=False)
+    submitted = resources_of_run("cuda", ON_CLUSTER, SubmissionOptions("cluster-generic"))
+    for each in (submitted, resources_of_job("cuda")):
+        assert [each.cores_to_feed(needed) for needed in (4, 6, 10)] == [4, 6, 8]
+
+
+def test_gpu_job_gets_the_cores_that_it_needs(tmp_path: Path) -> None:
     plan, new = plan_in(tmp_path, gpus={"flow": 11, "clips": 40, "boxes": 0}), SimpleNamespace(batch="new")
     workflow: Any = Workflow(plan, Resources("cuda", cores=8, feeding=4, gpus=1, most=16))
     assert [workflow.threads(kind) for kind in ("flow", "clips", "boxes", "cubes")] == [11, 16, 4, 1]

@@ -55,6 +55,9 @@ class ArNetRecipe(BagModelRecipe):
         """The clip alone, or the five of the widest convolution."""
         return ScoreContext() if self.network == "single" else ScoreContext(2, 2)
 
+    def _training_steps(self, workload: Workload) -> float:
+        return self.epochs * len(workload.frames)
+
     def estimated_training_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds. A batch is padded to its longest video, and Adam updates every parameter."""
         videos = self._videos_per_step(workload)
@@ -64,8 +67,7 @@ class ArNetRecipe(BagModelRecipe):
 
         update_seconds = 0.002 + 1.4e-8 * self._parameters(workload)
         step_seconds = update_seconds + clips_per_step * self._seconds_per_clip(workload)
-        steps = self.epochs * len(workload.frames)
-        return float(steps * step_seconds)
+        return float(self._training_steps(workload) * step_seconds)
 
     def estimated_scoring_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds of one forward pass over the clips for each snapshot."""

@@ -88,9 +88,12 @@ class LadRecipe(BagModelRecipe):
         others = self.max_seqlen - 1
         return ScoreContext(others, others, multiple=self.max_seqlen, bounded=self.windows == "ordered")
 
+    def _training_steps(self, workload: Workload) -> float:
+        return min(self.max_steps, self.max_epoch * len(workload.frames))
+
     def estimated_training_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds. They hardly depend on the channels, because the recurrent layers dominate."""
-        steps = min(self.max_steps, self.max_epoch * len(workload.frames))
+        steps = self._training_steps(workload)
         return steps * self.max_seqlen * (0.012 + 0.0015 * self._videos_per_step(workload))
 
     def estimated_scoring_seconds(self, workload: Workload) -> float:

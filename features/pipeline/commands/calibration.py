@@ -1,4 +1,7 @@
-"""Calibration of feature speeds on this machine, using the first seconds of one video."""
+"""Calibration of feature speeds on this machine, using the first seconds of one video.
+
+A run with a feature on a GPU is not calibrated. One cold thread on a short clip says nothing about such a job's speed.
+"""
 
 import json
 import os
@@ -6,7 +9,6 @@ import subprocess
 import sys
 import tempfile
 import time
-from dataclasses import replace
 from fractions import Fraction
 from itertools import islice
 from math import ceil
@@ -52,7 +54,8 @@ def measure_speeds_if_worthwhile(run: Run) -> bool:
 def _quick_features(forecast: Forecast) -> list[str]:
     """Return the features that are quick enough to time on the clip, as are all the features that they read."""
     stages, quick = forecast.run.stages, list[str]()
-    if not any(wanted.any() for wanted in forecast.wanted.values()):
+    has_work = any(wanted.any() for wanted in forecast.wanted.values())
+    if not has_work or any(map(forecast.on_gpu, stages.features)):
         return quick
     frames = max(1, int(forecast.frames("index").sum()))
     # Imported boxes belong to a whole video of a certain name, so the clip has none.
@@ -67,7 +70,7 @@ def measure_speeds(run: Run) -> bool:
     """Time the quick features on a short clip in a temporary store, if a missing one has never been measured.
 
     Later plans read the timings from the work folder. Returns False if there is nothing to measure or measuring fails.
-    The networks run in a child process, so that their GPUs and memory are released before the jobs start.
+    The networks run in a child process, so that their memory is released before the jobs start.
     """
     forecast = Forecast(run, measured_rates(run.config.work))
     quick = _quick_features(forecast)
@@ -129,8 +132,7 @@ def _measure_in_child(request: Path) -> None:
         seconds, cost = time.perf_counter() - start, float(forecast.modelled(name)[0]) / frames
         timing = Receipt(name, "probe", frames=frames, seconds=seconds, recipe=recipe.digest, frame_cost=cost)
         folder = folder or new_plan_folder(config.work)
-        planned = "" if extraction.device == extraction.machine.device else extraction.machine.device
-        write_receipt_to(folder, replace(timing, device=extraction.device, planned_device=planned))
+        write_receipt_to(folder, timing)
 
 
 def copy_first_seconds(path: Path, folder: Path) -> Path:

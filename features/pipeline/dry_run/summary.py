@@ -7,6 +7,7 @@ from functools import cached_property
 
 import numpy as np
 
+from features.cluster.resources import FEEDING_CORES
 from features.config.trained.notices import learned_notices
 from features.pipeline.checks.label_lengths import label_warnings
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
@@ -14,7 +15,6 @@ from features.pipeline.dry_run.comparison import Reason
 from features.pipeline.dry_run.reasons import find_reasons
 from features.pipeline.dry_run.table import Row, forecast_rows, format_rows, format_total_size, remaining_work
 from features.pipeline.estimates.advice import cheaper_choices, feature_notes, is_long_run, unread_work
-from features.pipeline.estimates.costs import GPU_SPEEDUP
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.sizes import free_bytes, is_work_on_store_disk, work_folder_bytes
 from features.pipeline.estimates.steps import StepsEstimate, estimate_steps
@@ -172,7 +172,7 @@ def _time_footnotes(forecast: Forecast, rows: Sequence[Row]) -> Iterator[str]:
     if unmeasured:
         yield "~ estimated from frame size and codec; this recipe has not been timed on this machine yet"
     if any(map(forecast.on_gpu, unmeasured)):
-        yield f"~ assumes a GPU {GPU_SPEEDUP:g} times as fast as one core; a current card may be several times faster"
+        yield "~ assumes a GPU as fast as an H200; a smaller or older card may take several times as long"
 
 
 def cost_notes(forecast: Forecast, rows: Sequence[Row]) -> Iterator[str]:
@@ -186,7 +186,7 @@ def cost_notes(forecast: Forecast, rows: Sequence[Row]) -> Iterator[str]:
     if any(row["bytes_assumed"] for row in rows):
         yield "~ before a size: assumes a typical number of people and objects; a crowd needs several times as much"
     for row in rows:
-        if row["cores"]:
+        if row["cores"] > FEEDING_CORES:
             yield f"{row['feature']}: a GPU needs {format_count(row['cores'], 'core')} to stay busy"
     if run.stages.models:
         yield f"models: {', '.join(stage.label for stage in run.stages.models)}"

@@ -19,7 +19,7 @@ Row = Mapping[str, Any]
 def forecast_rows(forecast: Forecast) -> Iterator[dict[str, Any]]:
     """Yield one row per feature with its video counts and its estimated time and size."""
     run = forecast.run
-    for name, recipe in run.stages.features.items():
+    for name in run.stages.features:
         yield {
             "feature": name,
             "videos": len(run.videos),
@@ -27,7 +27,7 @@ def forecast_rows(forecast: Forecast) -> Iterator[dict[str, Any]]:
             "failed": len(run.failed[name]),
             **remaining_work(forecast, name),
             "bytes": forecast.stored_bytes(name),
-            "cores": forecast.rates.cores(recipe),
+            "cores": forecast.feeding_cores(name) if forecast.on_gpu(name) else 0,
             "bytes_assumed": assumes_typical_scene(run, name, forecast.wanted[name], forecast.frames(name)),
         }
 

@@ -8,24 +8,21 @@ import numpy as np
 STARTUP_SECONDS = 5.0
 # The GPU idles during start-up, which may be a tenth of a job.
 MIN_SECONDS = 10 * STARTUP_SECONDS
-# A job requests this many times its estimate.
-TIME_MARGIN = 3
 
 
 def split_for_gpus(
-    rows: np.ndarray, seconds: np.ndarray, jobs: int, gpus: int, feeding: int, minutes: float
+    rows: np.ndarray, seconds: np.ndarray, jobs: int, gpus: int, feeding: int, longest: float
 ) -> list[np.ndarray]:
     """Split rows into consecutive batches of about equal work. `seconds` is the estimate for each of the rows.
 
     Aims at `jobs` batches. These rules change that, and an earlier one overrides a later one:
 
-    1. A batch of several videos fits the time limit, `minutes`.
+    1. A batch of several videos fits the time limit, which allows an estimate of `longest` seconds.
     2. A batch is worth its start-up.
     3. Each of the `gpus` gets the same number of batches.
     4. A batch has a video for each of its `feeding` cores.
     """
     work = np.concatenate([[0.0], np.cumsum(seconds)])
-    longest = 60 * minutes / TIME_MARGIN
     count = max(1, min(math.ceil(jobs / gpus), len(rows) // feeding // gpus)) * gpus
     count = max(1, min(count, int(work[-1] / MIN_SECONDS)), math.ceil(work[-1] / longest))
     count = min(count, len(rows))

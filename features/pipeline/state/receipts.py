@@ -10,6 +10,9 @@ from features.pipeline.state.plan import Batch, Plan, receipt_path
 from features.utils.files.atomic import write_text
 from features.utils.readers.safe_read import from_record, read_each, reading
 
+# Raise this if the estimates for a GPU change severalfold. Its earlier timings would scale the new ones wrongly.
+COST_MODEL = 2
+
 
 @dataclass
 class Receipt:
@@ -26,6 +29,7 @@ class Receipt:
     frame_cost  seconds per frame that the cost model predicted; later plans compare it with `seconds`
     planned_device  the job's GPU, if its networks fell back to the CPU
     gpu         the UUID of the GPU that the job chose among several, or else its entry in CUDA_VISIBLE_DEVICES
+    cost_model  the version of the cost model that gave `frame_cost`
     """
 
     rule: str
@@ -45,6 +49,7 @@ class Receipt:
     frame_cost: float = 0.0
     planned_device: str = ""
     gpu: str = ""
+    cost_model: int = COST_MODEL
 
 
 def write_receipt(plan: Plan, receipt: Receipt) -> None:
@@ -86,4 +91,4 @@ def read_batch_receipts(plan: Plan, rule: str, batches: Iterable[Batch]) -> Iter
 
 def _read_receipt_file(path: Path) -> Receipt:
     with reading(path, "receipt", StoreError, "delete it"):
-        return from_record(Receipt, json.loads(path.read_text(encoding="utf-8")))
+        return from_record(Receipt, {"cost_model": 1} | json.loads(path.read_text(encoding="utf-8")))

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from features.cluster.resources import Resources
+from features.cluster.resources import MAX_BATCH_CORES, Resources
 from features.pipeline.planning import planner
 
 
@@ -24,7 +24,7 @@ class MockForecast:
     def __post_init__(self):
         self.wanted = {rule: np.array(seconds) > 0 for rule, seconds in self.work.items()}
         self.sizes = np.arange(max(map(len, self.work.values()))) + 1
-        self.devices, self.rates = {}, SimpleNamespace(cores=lambda recipe: 0)
+        self.devices = {}
         recipes = {
             rule: SimpleNamespace(uses_gpu=rule.startswith("network"), segmentable=self.segmentable)
             for rule in self.work.keys() - {"index"}
@@ -52,6 +52,12 @@ class MockForecast:
 
     def measured(self, rule):
         return self.timed
+
+    def feeding_cores(self, rule):
+        return MAX_BATCH_CORES
+
+    def time_margin(self, rule):
+        return 3
 
 
 @pytest.fixture(autouse=True)

@@ -26,7 +26,7 @@ HOSTS = {
     "two GPUs": Resources("cuda", cores=32, feeding=16, gpus=2, groups=32),
     "eight GPUs": Resources("cuda", cores=64, feeding=8, gpus=8, groups=64),
     "cluster": Resources("cuda", cores=8, feeding=4, gpus=4, most=8, overhead=800),
-    "short limit": Resources("cuda", cores=8, feeding=4, gpus=4, minutes=30, overhead=800),
+    "short limit": Resources("cuda", cores=8, feeding=4, gpus=4, minutes=60, overhead=800),
 }
 
 
@@ -44,8 +44,8 @@ def test_shanghaitech_is_planned_as_jobs_that_are_worth_starting(chain, host):
     for name in ON_GPU:
         batches = plan.batches[name]
         assert len(batches) >= min(granted.gpus, sum(batch.seconds for batch in batches) // 60)
-        assert all(50 <= batch.seconds <= granted.minutes * 60 / 3 for batch in batches)
-        assert all(batch.videos >= granted.feeding for batch in batches) or host == "short limit"
+        assert all(50 <= batch.seconds <= granted.minutes * 60 / 30 for batch in batches)
+        assert all(batch.videos >= granted.cores_to_feed(plan.gpus[name]) for batch in batches) or host == "short limit"
     dependencies = Dependencies(plan)
     for name in plan.stages.features:
         listed = [row for batch in plan.batches[name] for row in sorted(rows[name, batch.id])]
@@ -77,13 +77,13 @@ def test_the_plan_counts_jobs(chain, tmp_path, capsys, monkeypatch):
     jobs=st.integers(0, 40),
     gpus=st.integers(1, 8),
     feeding=st.integers(1, 16),
-    minutes=st.sampled_from([10, 60, math.inf]),
+    longest=st.sampled_from([200, 1200, math.inf]),
 )
-def test_any_videos_are_split_within_the_limits(seconds, jobs, gpus, feeding, minutes):
-    batches = split_for_gpus(np.arange(len(seconds)), seconds, jobs, gpus, feeding, minutes)
+def test_any_videos_are_split_within_the_limits(seconds, jobs, gpus, feeding, longest):
+    batches = split_for_gpus(np.arange(len(seconds)), seconds, jobs, gpus, feeding, longest)
     assert np.concatenate(batches).tolist() == list(range(len(seconds))) and all(map(len, batches))
-    assert all(len(rows) == 1 or 3 * seconds[rows].sum() <= 60 * minutes for rows in batches)
-    if minutes == math.inf and len(batches) > 1:
+    assert all(len(rows) == 1 or seconds[rows].sum() <= longest for rows in batches)
+    if longest == math.inf and len(batches) > 1:
         assert all(seconds[rows].sum() >= 50 and len(rows) >= min(feeding, len(seconds) // gpus) for rows in batches)
 
 
