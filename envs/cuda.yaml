@@ -39,8 +39,8 @@ dependencies:
       - h11==0.16.0 ; sys_platform != 'emscripten'
       - h5py==3.16.0
       - hf-xet==1.9.0 ; platform_machine == 'AMD64' or platform_machine == 'ARM64' or platform_machine == 'aarch64' or platform_machine == 'amd64' or platform_machine == 'arm64' or platform_machine == 'x86_64'
-      - httpcore2==2.19.0 ; sys_platform != 'emscripten'
-      - httpx2==2.19.0
+      - httpcore2==2.19.1 ; sys_platform != 'emscripten'
+      - httpx2==2.19.1
       - httpx2-jsfetch==1.0 ; sys_platform == 'emscripten'
       - huggingface-hub==2.10.0
       - humanfriendly==10.1
@@ -54,7 +54,7 @@ dependencies:
       - kernels==0.19.4
       - kiwisolver==1.5.1
       - llvmlite==0.50.0
-      - markdown-it-py==4.4.0
+      - markdown-it-py==4.5.0
       - markupsafe==3.0.4
       - matplotlib==3.11.2
       - mdurl==0.1.2
@@ -74,7 +74,7 @@ dependencies:
       - pandas==3.1.2
       - pcodec==1.1.0
       - pillow==13.1.0
-      - platformdirs==4.16.0
+      - platformdirs==4.17.0
       - protobuf==7.37.1
       - psutil==7.2.2
       - pulp==3.3.2
@@ -83,7 +83,7 @@ dependencies:
       - pydeprecate==0.16.0
       - pygments==2.21.1
       - pyparsing==3.3.4
-      - pyreadline3==3.6.1 ; sys_platform == 'win32'
+      - pyreadline3==5.0.5 ; sys_platform == 'win32'
       - python-calamine==0.12.0
       - python-dateutil==4.0.0
       - pyyaml==6.0.5
@@ -163,7 +163,7 @@ dependencies:
       - torchvision==0.29.2
       - triton==3.9.0 ; python_full_version < '3.16' and sys_platform == 'linux'
       - addict==2.4.0
-      - imageio==2.39.0
+      - imageio==2.40.0
       - imaug==0.4.3
       - json-tricks==3.41.0
       - lazy-loader==0.6
