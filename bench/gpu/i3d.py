@@ -12,7 +12,8 @@ from torch import Tensor
 from bench.gpu.inputs import scene, untrained_entry
 from bench.gpu.networks import Comparison, Run, compile_part, peer_mode
 from bench.gpu.settings import Case, Settings
-from features.extract.clips.networks.inception import InceptionI3d, average_pool, load_embedder
+from features.extract.clips.networks.inception import InceptionI3d, average_pool
+from features.extract.clips.networks.inception_embedder import load_embedder
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.runtime.devices import configure_machine, inference

@@ -57,7 +57,7 @@ class I3dRecipe(NetworkRecipe):
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """Load the networks. They raise SourceError for clips that are too short or of the wrong size."""
-        from features.extract.clips.networks.inception import load_embedder
+        from features.extract.clips.networks.inception_embedder import load_embedder
 
         advice = "use 16 frames of 224 x 224, or set pooling: mean, which also accepts other sizes"
         return {

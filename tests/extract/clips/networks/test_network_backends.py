@@ -56,7 +56,7 @@ def test_random_weights_depend_on_the_seed(choice: dict[str, Any]) -> None:
 def test_each_stream_of_i3d_loads_its_own_file(tmp_path: Path, context: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     loaded = {}
     monkeypatch.setattr(
-        "features.extract.clips.networks.inception.load_embedder",
+        "features.extract.clips.networks.inception_embedder.load_embedder",
         lambda recipe, stream, weights, device: loaded.update({stream: weights.name}),
     )
     for name in ("a.pt", "b.pt"):

@@ -10,7 +10,7 @@ import triton
 from PIL import Image
 from triton.backends.compiler import GPUTarget
 
-from features.extract.clips.networks import inception
+from features.extract.clips.networks import inception, inception_embedder
 from features.extract.flow import raft_backend, raft_kernels
 from features.extract.flow.raft_network import Raft
 from features.extract.runtime import kernels
@@ -37,7 +37,7 @@ def run_every_network(dtype):
         raft_backend._run_sample(torch.device("cpu"), raft)
     for channels, variant in zip((3, 2, 3), inception.PORT_SETTINGS, strict=True):
         layers = optimize_for_inference(inception.InceptionI3d(channels, variant).layers(), "float16")
-        inception._run_sample(channels, "cpu", inception._fuse(layers, dtype))
+        inception_embedder._run_sample(channels, "cpu", inception_embedder._fuse(layers, dtype))
     resize_like_pillow(torch.zeros(1, 20, 30, 3, dtype=torch.uint8), 16, 16, Image.Resampling.BILINEAR)
 
 

@@ -10,7 +10,7 @@ import torch
 from PIL import Image
 from torch import nn
 
-from features.extract.clips.networks import inception, inception_fused
+from features.extract.clips.networks import inception, inception_embedder, inception_fused
 from features.extract.flow import raft_backend, raft_fused, raft_kernels
 from features.extract.flow.raft_network import Raft, RaftEncoding
 from features.extract.runtime.accelerate import optimize_for_inference
@@ -167,7 +167,7 @@ def checked_i3d():
         layers = layers[:2]
     network = optimize_for_inference(layers.to(DEVICE), "float16")
     return support.checked_kernels(
-        network, inception._fuse, partial(inception._run_sample, 3, DEVICE), DEVICE, "float16"
+        network, inception_embedder._fuse, partial(inception_embedder._run_sample, 3, DEVICE), DEVICE, "float16"
     )
 
 
@@ -196,7 +196,7 @@ def test_the_check_of_a_network_finds_a_planted_fault(load, fault, large_steps, 
     monkeypatch.setattr(support, "has_kernels", lambda device: True)
     monkeypatch.setattr(support, "_FAILED_DEVICES", set())
     if DEVICE == "cpu":
-        monkeypatch.setattr(inception, "SAMPLE_CLIP", (4, 14, 18))
+        monkeypatch.setattr(inception_embedder, "SAMPLE_CLIP", (4, 14, 18))
     if fault:
         monkeypatch.setattr(*fault)
     assert (load() is None) == ("differ from torch's layers" in caplog.text) == bool(fault)
