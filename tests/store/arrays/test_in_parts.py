@@ -28,7 +28,9 @@ def stored(folder, **arrays):
     return store.open("flow", "c" * 64)
 
 
-@pytest.mark.parametrize(("value", "expected"), [(9.1, 9), (1e6, 8191.75), (-1e6, -8192)])
+@pytest.mark.parametrize(
+    ("value", "expected"), [(9.1, 9), (8191.87, 8191.75), (8191.875, 8191.75), (1e6, 8191.75), (-1e6, -8192)]
+)
 def test_a_later_block_is_rounded_and_clipped(tmp_path, value, expected):
     values = VALUES.copy()
     values[7, 2] = value
