@@ -123,7 +123,8 @@ class VideoInput:
         if self.stored is None:
             return self._decode(rows, int(frames[0]), int(frames[-1]) + 1, selected - frames[0])
         stored, runs = StoredFrames(self.stored), np.split(selected, np.flatnonzero(np.diff(selected) > 1) + 1)
-        return regroup((stored.blocks(rows, int(run[0]), int(run[-1]) + 1) for run in runs), rows)
+        blocks = (stored.blocks(rows, int(run[0]), int(run[-1]) + 1) for run in runs)
+        return next(blocks) if len(runs) == 1 else regroup(blocks, rows)  # regrouping copies each frame
 
     def _read_frame_blocks(self, rows: int, start: int, stop: int | None) -> Iterator[np.ndarray]:
         if self.stored is not None:
