@@ -71,7 +71,7 @@ def record(source: Path, folder: Path) -> None:
     raft = resolve(chain_config(folder), "folder").feature("flow").load(Machine())
     padded = flow_geometry(*frames.shape[1:3], None, raft.min_side, raft.multiple).frames(frames)
     session = onnxruntime.InferenceSession(shared("weights", "onnx", "yolox_nano.onnx"))
-    inputs = (to_bgr_input(letterbox(frame, NANO_SIDE, NANO_SIDE)[0][None], None, None) for frame in frames[:-1])
+    inputs = (to_bgr_input(letterbox([frame], NANO_SIDE, NANO_SIDE).canvases, None, None) for frame in frames[:-1])
     heads = [_enlarge(session.run(None, {session.get_inputs()[0].name: image})[0][0]) for image in inputs]
     np.savez(folder / "outputs.npz", flow=np.ascontiguousarray(raft.pairs(padded[:-1], padded[1:])), heads=heads)
 
@@ -107,6 +107,7 @@ def mock_session(shape: list[Any], outputs: Callable[[int], list[np.ndarray]]) -
     """Return an onnxruntime session that takes images of this shape, and maps their number to its outputs."""
     return SimpleNamespace(
         get_inputs=lambda: [SimpleNamespace(name="input", type="tensor(float)", shape=shape)],
+        get_outputs=lambda: [SimpleNamespace(name="output", type="tensor(float)", shape=None)],
         get_modelmeta=lambda: SimpleNamespace(custom_metadata_map={}),
         get_providers=lambda: ["CPUExecutionProvider"],
         disable_fallback=lambda: None,

@@ -1,12 +1,12 @@
 """Filtering of detections by score, area and coverage: steps 1 and 2 of LBR-SPR (fore_det/obj_det_with_motion.py)."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 import numpy as np
 from pydantic import Field
 
+from features.extract.boxes.batch import BoxBatch, group_tables, padded_iou
 from features.extract.parameters import RecipePart
-from features.utils.iou import box_iou
 
 # Boxes of different classes with a higher IoU show one object. Two cells' boxes of an object differ a little.
 _SAME_OBJECT_IOU = 0.85
@@ -32,21 +32,30 @@ class DetectionFilter(RecipePart):
     best_class: bool = Field(default=False, exclude_if=lambda best_class: not best_class)
     clip: bool = True
 
-    def choose(self, boxes: np.ndarray, height: int, width: int) -> np.ndarray:
-        """Filter the detections (k, 6) of a frame of this size. The result is sorted by ascending area."""
+    def choose(self, tables: Sequence[np.ndarray], height: int, width: int) -> list[np.ndarray]:
+        """Filter the detections (k, 6) of each frame of this size. Each result is sorted by ascending area."""
         min_area = area_in_pixels(self.min_area, height, width)
-        kept = filter_by_score_and_area(boxes, self.score, min_area, self.clip)
-        return drop_covered(_drop_weaker_classes(kept) if self.best_class else kept, self.cover, self.per_class)
+        chosen = []
+        for batch in group_tables(tables):
+            kept = filter_by_score_and_area(batch, self.score, min_area, self.clip)
+            if self.best_class:
+                kept = _drop_weaker_classes(kept)
+            chosen += drop_covered(kept, self.cover, self.per_class).split()
+        return chosen
 
 
-def _drop_weaker_classes(boxes: np.ndarray) -> np.ndarray:
-    """Drop each box (k, 6) that nearly equals a box of another class with a higher score."""
-    boxes = boxes[np.argsort(-boxes[:, 4], kind="stable")]
-    weaker = np.zeros(len(boxes), bool)
-    for rows in _row_blocks(len(boxes)):
-        rivals = (box_iou(boxes[rows], boxes) > _SAME_OBJECT_IOU) & (boxes[rows, None, 5] != boxes[None, :, 5])
-        weaker |= np.triu(rivals, k=rows.start + 1).any(axis=0)
-    return np.asarray(boxes[~weaker])
+def _drop_weaker_classes(batch: BoxBatch) -> BoxBatch:
+    """Drop each box that nearly equals a box of another class with a higher score."""
+    batch = batch.best_first()
+    columns = batch.padded()
+    labels = columns[5]
+    weaker = np.zeros(labels.shape, bool)
+    for rows in _row_blocks(labels.shape[1]):
+        rivals = (padded_iou(columns[..., rows], columns) > _SAME_OBJECT_IOU) & (
+            labels[:, rows, None] != labels[:, None]
+        )
+        weaker |= np.triu(rivals, k=rows.start + 1).any(axis=1)
+    return batch.drop(weaker)
 
 
 def _row_blocks(count: int) -> Iterator[slice]:
@@ -64,35 +73,41 @@ def box_areas(boxes: np.ndarray) -> np.ndarray:
     return np.asarray((boxes[:, 2] - boxes[:, 0] + 1) * (boxes[:, 3] - boxes[:, 1] + 1))
 
 
-def filter_by_score_and_area(boxes: np.ndarray, score: float, min_area: float, clip: bool = True) -> np.ndarray:
-    """Keep the boxes (k, 6: x1, y1, x2, y2, score, label) that score above `score` and have at least `min_area`.
+def filter_by_score_and_area(batch: BoxBatch, score: float, min_area: float, clip: bool = True) -> BoxBatch:
+    """Keep the boxes that score above `score` and have at least `min_area`.
 
     `clip` sets negative coordinates to 0, as LBR-SPR does and VEC does not. Boxes are never clipped at the right or
     bottom of the frame.
     """
-    kept = boxes[(boxes[:, 4] > score) & (box_areas(boxes) >= min_area)]
+    kept = batch.select((batch.boxes[:, 4] > score) & (box_areas(batch.boxes) >= min_area))
     if clip:
-        kept[:, :4] = np.maximum(kept[:, :4], 0)
+        kept.boxes[:, :4] = np.maximum(kept.boxes[:, :4], 0)
     return kept
 
 
-def drop_covered(boxes: np.ndarray, threshold: float, per_class: bool = False) -> np.ndarray:
-    """Drop each box (k, 4 or more) of which a larger box covers more than `threshold`. Sort by ascending area.
+def drop_covered(batch: BoxBatch, threshold: float, per_class: bool = False) -> BoxBatch:
+    """Drop each box of which a larger box covers more than `threshold`. Sort each image's boxes by ascending area.
 
-    With `per_class`, the larger box must have the same label, in column 5.
+    With `per_class`, the larger box must have the same label.
     """
-    area = box_areas(boxes)
-    order = np.argsort(area)
-    boxes, area = boxes[order], area[order]
+    batch = _smallest_first(batch)
+    columns = batch.padded()
+    others = columns[..., None, :]
 
-    covered = np.zeros(len(boxes), bool)
-    for rows in _row_blocks(len(boxes)):
-        low = np.maximum(boxes[rows, None, :2], boxes[None, :, :2])
-        high = np.minimum(boxes[rows, None, 2:4], boxes[None, :, 2:4])
-        sides = np.maximum(0, high - low + 1)
-        cover = sides[..., 0] * sides[..., 1] / area[rows, None]
-        by_larger = np.triu(cover > threshold, k=rows.start + 1)
+    covered = np.zeros(columns.shape[1:], bool)
+    for rows in _row_blocks(columns.shape[2]):
+        boxes = columns[..., rows, None]
+        sides = np.maximum(0, np.minimum(boxes[2:4], others[2:4]) - np.maximum(boxes[:2], others[:2]) + 1)
+        width, height = boxes[2:4] - boxes[:2] + 1
+        by_larger = np.triu(sides[0] * sides[1] / (width * height) > threshold, k=rows.start + 1)
         if per_class:
-            by_larger &= boxes[rows, None, 5] == boxes[None, :, 5]
-        covered[rows] = by_larger.any(axis=1)
-    return np.asarray(boxes[~covered])
+            by_larger &= boxes[5] == others[5]
+        covered[:, rows] = by_larger.any(axis=2)
+    return batch.drop(covered)
+
+
+def _smallest_first(batch: BoxBatch) -> BoxBatch:
+    # Image by image, since equal areas must get the order that the reference code's unstable sort gives them.
+    order = np.concatenate([areas.argsort() for areas in batch.split(box_areas(batch.boxes))])
+    first_rows = np.arange(len(order)) - batch.ranks
+    return batch.select(first_rows + order)

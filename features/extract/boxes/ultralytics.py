@@ -5,18 +5,9 @@ from collections.abc import Mapping, Sequence
 
 import numpy as np
 
-from features.extract.boxes.decode import letterbox
 from features.extract.runtime.onnx_header import metadata_value
 
 DEFAULT_SIZE = (640, 640)
-
-
-def centred_letterbox(frame: np.ndarray, height: int, width: int) -> tuple[np.ndarray, float, np.ndarray]:
-    """Resize a frame (h, w, 3) into the centre of a grey canvas. Return the canvas, scale and offset (x, y, x, y)."""
-    canvas, ratio = letterbox(frame, height, width)
-    top = (height - max(1, int(frame.shape[0] * ratio))) // 2
-    left = (width - max(1, int(frame.shape[1] * ratio))) // 2
-    return np.roll(canvas, (top, left), axis=(0, 1)), ratio, np.array([left, top, left, top], np.float32)
 
 
 def decode_ultralytics(output: np.ndarray, floor: float) -> np.ndarray:

@@ -6,7 +6,7 @@ import numpy as np
 
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.poses.backend import PoseBackendRecipe
-from features.extract.poses.top_down import Origins, person_boxes, require_boxes, require_origins
+from features.extract.poses.top_down import Origins, is_person_box, require_boxes, require_origins
 from features.recipe import Context
 
 
@@ -24,7 +24,7 @@ class OptionalBoxesRecipe(PoseBackendRecipe):
         return () if self.boxes is None else ("boxes",)
 
     def _count_people(self, boxes: np.ndarray) -> int:
-        return len(person_boxes(self, boxes))
+        return int(is_person_box(self, boxes).sum())
 
     def _with_boxes(self, context: Context) -> Self:
         """Return the top-down recipe. Raises ConfigError if the config has no boxes of the `origins`."""

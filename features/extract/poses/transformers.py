@@ -16,7 +16,7 @@ from features.extract.poses.top_down import (
     CROPS_PER_FRAME,
     Origins,
     estimate_in_boxes,
-    person_boxes,
+    is_person_box,
     require_boxes,
     require_origins,
 )
@@ -44,7 +44,7 @@ class TransformersPoseRecipe(huggingface.HubRecipe, PoseBackendRecipe):
     min_score: float = Field(0.3, ge=0, le=1)
 
     def _count_people(self, boxes: np.ndarray) -> int:
-        return len(person_boxes(self, boxes))
+        return int(is_person_box(self, boxes).sum())
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:

@@ -17,7 +17,7 @@ PERSON_ON_BED = [(10, 30, 90, 90, 0.8, BED), (25, 45, 65, 65, 0.9, PERSON)]
 def kept_labels(entry, boxes):
     with allow_missing_weights():
         keep = BoxesRecipe.resolve(entry, Context("folder", (), {"frames": FramesRecipe()})).keep
-    return sorted(keep.choose(np.array(boxes, np.float32).reshape(-1, 6), 100, 100)[:, 5].tolist())
+    return sorted(keep.choose([np.array(boxes, np.float32).reshape(-1, 6)], 100, 100)[0][:, 5].tolist())
 
 
 CHAINS = [

@@ -1,5 +1,6 @@
 """Detector preprocessing, output decoding and non-maximum suppression."""
 
+import cv2
 import numpy as np
 import pytest
 from hypothesis import given
@@ -27,7 +28,7 @@ from features.utils.iou import box_iou
     ],
 )
 def test_letterbox_pads_with_grey_at_the_bottom_and_right(height, width, filled):
-    canvas, ratio = letterbox(np.full((height, width, 3), 7, np.uint8), 416, 416)
+    (canvas,), (ratio,), _ = letterbox([np.full((height, width, 3), 7, np.uint8)], 416, 416)
     assert canvas.shape == (416, 416, 3) and ratio == min(416 / height, 416 / width)
     is_image = (canvas == 7).all(axis=2)
     assert is_image[: filled[0], : filled[1]].all() and is_image.sum() == filled[0] * filled[1]
@@ -129,3 +130,18 @@ def test_raw_yolox_gives_each_image_of_a_batch_its_own_boxes():
     tables = decode_raw_yolox(outputs, 64, 32, 0.4)
     assert [len(table) > 0 for table in tables] == [False, True, False, True, False]
     np.testing.assert_equal(tables, [decode_raw_yolox(output[None], 64, 32, 0.4)[0] for output in outputs])
+
+
+def test_raw_yolox_keeps_the_product_of_two_negative_values():
+    output = np.zeros((1, 42, 6), np.float32)
+    output[0, 3, 4:] = -0.1, -5
+    assert decode_raw_yolox(output, 64, 32, 0.4)[0][:, 4].tolist() == [0.5]
+
+
+def test_a_centred_letterbox_resizes_each_frame_into_the_middle():
+    frames = [np.random.default_rng(0).integers(0, 256, (*size, 3), np.uint8) for size in ((30, 100), (100, 30))]
+    canvases, ratios, offsets = letterbox(frames, 50, 50, centred=True)
+    assert (ratios, offsets.tolist()) == ([0.5, 0.5], [[0, 17, 0, 17], [17, 0, 17, 0]])
+    np.testing.assert_array_equal(canvases[0, 17:32], cv2.resize(frames[0], (50, 15)))
+    np.testing.assert_array_equal(canvases[1, :, 17:32], cv2.resize(frames[1], (15, 50)))
+    assert (np.delete(canvases[1], slice(17, 32), axis=1) == 114).all()

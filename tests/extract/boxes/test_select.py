@@ -8,8 +8,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 from hypothesis.extra.numpy import arrays
 
+from features.extract.boxes import select
+from features.extract.boxes.batch import BoxBatch
 from features.extract.boxes.presets import LBRSPR_THRESHOLDS
-from features.extract.boxes.select import DetectionFilter, box_areas, drop_covered, filter_by_score_and_area
+from features.extract.boxes.select import DetectionFilter, box_areas
 
 GOLDEN = Path(__file__).parents[2] / "golden/lbrspr/boxes.npz"
 DATASETS = ["UCSDped1", "UCSDped2", "avenue", "ShanghaiTech"]
@@ -22,6 +24,14 @@ def rows(boxes, scores=None):
     table[:, :4] = boxes
     table[:, 4] = 1 if scores is None else scores
     return table
+
+
+def filter_by_score_and_area(table, *thresholds):
+    return select.filter_by_score_and_area(BoxBatch.join([table]), *thresholds).boxes
+
+
+def drop_covered(table, threshold):
+    return select.drop_covered(BoxBatch.join([table]), threshold).boxes
 
 
 @st.composite
@@ -147,5 +157,5 @@ def has_ties(table):
 def test_each_option_of_the_filter_changes_the_selection(options, kept):
     """Boxes 1 and 2 show one object as two classes, and cover half of box 0."""
     boxes = np.float32([[45, 20, 54, 39, 0.7, 0], [10, 6, 49, 64, 0.9, 1], [10, 5, 49, 64, 0.6, 2]])
-    chosen = DetectionFilter(**{"score": 0.1, "min_area": 0, **options}).choose(boxes, 90, 140)
+    chosen = DetectionFilter(**{"score": 0.1, "min_area": 0, **options}).choose([boxes], 90, 140)[0]
     np.testing.assert_array_equal(chosen, boxes[kept])

@@ -16,7 +16,7 @@ from features.extract.feature import Machine
 from features.extract.poses.decode import decode_dark
 from features.extract.poses.onnx import OnnxPoseRecipe, OnnxTopDown
 from features.extract.poses.table import COLUMNS, JOINTS
-from features.extract.poses.top_down import select_person_boxes
+from features.extract.poses.top_down import mark_person_boxes
 from features.recipe import Context
 from tests.extract.boxes.boxes_conformance import ArrayVideo
 from tests.extract.poses.nets import constant_net, heatmap_net, save_graph, simcc_net
@@ -272,7 +272,7 @@ class TestBoxSelection:
         names = ["person", "unsure", "car", "moving", "published", "flat"]
         boxes = np.stack([getattr(self, name) for name in names])
         np.testing.assert_array_equal(
-            select_person_boxes(boxes, origins, min_score), [getattr(self, name)[:5] for name in kept]
+            boxes[mark_person_boxes(boxes, origins, min_score), :5], [getattr(self, name)[:5] for name in kept]
         )
 
     def test_motion_boxes_have_no_score(self, tmp_path):

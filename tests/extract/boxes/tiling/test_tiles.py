@@ -57,8 +57,8 @@ def video_of(boxes, frames=20, **options):
 @pytest.mark.parametrize("size", [(1080, 1920), (2160, 3840)])
 def test_the_default_filter_keeps_a_distant_person_at_any_frame_size(size):
     person = np.float32([[100, 100, 112, 130, 0.9, 0]])
-    assert len(resolve({"detector": "blobs"}).keep.choose(person, *size)) == 1
-    assert len(resolve({"preset": "lbrspr", "detector": "blobs", "motion": "off"}).keep.choose(person, *size)) == 0
+    assert len(resolve({"detector": "blobs"}).keep.choose([person], *size)[0]) == 1
+    assert len(resolve({"preset": "lbrspr", "detector": "blobs", "motion": "off"}).keep.choose([person], *size)[0]) == 0
 
 
 RELEASED_FILTER = {"min_area": 0.0026, "per_class": False, "best_class": False}
