@@ -86,7 +86,7 @@ class RepeatableTraining:
             graphed = run("a", precision)
         assert replay.call_count >= 4
 
-        with patch.object(GraphedBackward, "_run_on_gpu", GraphedBackward._warm_up):
+        with patch.object(GraphedBackward, "_run_on_gpu", lambda self, inputs: self._recorder.warm_up(inputs)):
             eager = run("b", precision)
         assert_equal(graphed, eager)
         assert losses(graphed) == losses(eager)
