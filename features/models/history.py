@@ -127,12 +127,13 @@ def loss_history(
 
 
 def single_values(history: Sequence[Entry]) -> dict[str, float]:
-    """Return the finite numbers whose name was logged only once, such as a count of parameters."""
+    """Return the finite numbers whose name was logged with no other value, such as a count of parameters."""
     logged: dict[str, list[Any]] = {}
     for entry in history:
         for name in (name for name in entry if name not in COUNTERS):
             logged.setdefault(name, []).append(entry[name])
-    return {name: value for name, (value, *later) in logged.items() if not later and isinstance(value, int | float)}
+    constant = {name: values[0] for name, values in logged.items() if values.count(values[0]) == len(values)}
+    return {name: value for name, value in constant.items() if isinstance(value, int | float)}
 
 
 def read_histories(statistics: Mapping[str, Any]) -> Iterator[tuple[str, list[Entry]]]:

@@ -34,7 +34,7 @@ from features.datasets.annotations.range_label_column import LabelColumn
 from features.errors import DatasetError
 from features.utils.readers.clock_times import TimeCell, parse_clock_time
 from features.utils.readers.label_words import SPREADSHEET_ERROR, is_error_text
-from features.utils.readers.tables import NUMERIC_CELL, VIDEO, ColumnKind, Sheet, normalize_spaces, read_sheet
+from features.utils.readers.tables import NUMBER, VIDEO, ColumnKind, Sheet, normalize_spaces, read_sheet
 
 COLUMNS = "the columns Video, Start and End"
 HOURS_ADVICE = "a spreadsheet stores a typed 0:08 as 8 minutes, so type 0:00:08 for seconds, or '8:00 for minutes"
@@ -52,7 +52,6 @@ _TOTAL = ColumnKind("total", "(grand|sub)?totals?|sum|summe|gesamt")
 _IN_FRAMES = ColumnKind("frames", r"\w*(frame|frm|image|img)\w*")
 _IN_SECONDS = ColumnKind("seconds", r"\w*sec\w*|\w*(start|begin|from|onset|end|stop|to|until|finish|time|stamp)s")
 _IN_MILLISECONDS = ColumnKind("milliseconds", r"\w*(?<!fro)ms")
-_NUMBER = re.compile(rf"{NUMERIC_CELL.pattern}([eE][-+]?\d+)?")
 _SECONDS_SUFFIX = re.compile(r"(?<=\d)\s*(s|secs?|seconds?)$", re.IGNORECASE)
 _LABELS = {"normal": 0, "abnormal": 1, "unknown": -1}
 _FRAME_ROUNDING = 1e-6  # frames: a difference of computed times is not exact, even to a spreadsheet's 15 digits
@@ -329,7 +328,7 @@ class RangeTable:
     def _numbers(self, column: int, rows: Sequence[int]) -> list[float]:
         """Return the numeric values of some cells of a column, with NaN for anything else."""
         texts = [_SECONDS_SUFFIX.sub("", _plain(self.sheet.rows[row][column])) for row in rows]
-        numeric = [[text if _NUMBER.fullmatch(text) else ""] for text in texts]
+        numeric = [[text if NUMBER.fullmatch(text) else ""] for text in texts]
         lines = [self.sheet.lines[row] for row in rows]
         return [*replace(self.sheet, head=[self.sheet.head[column]], rows=numeric, lines=lines).numbers(0).tolist()]
 

@@ -11,9 +11,13 @@ from features.store.artifact import ArtifactWriter
 
 def note_history(outputs: Path, label: str, out: ArtifactWriter) -> None:
     """Add the table in the folder `outputs` to the model's statistics, or warn that it cannot be read."""
+
+    def warn(problem: str) -> None:
+        LOGGER.warning("%s: %s", label, problem.replace(str(outputs), "{out}"))
+
     if (path := outputs / HISTORY_FILE).is_file():
         try:
-            out.note(**{HISTORY: read_history_file(path)})
+            out.note(**{HISTORY: read_history_file(path, warn)})
         except DatasetError as error:
             LOGGER.warning("%s gets no training curves: %s", label, str(error).replace(str(outputs), "{out}"))
     elif nested := next(outputs.rglob(HISTORY_FILE), None):
