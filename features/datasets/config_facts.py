@@ -19,6 +19,7 @@ class ClipImport:
     segments        whether the rows are segments, whose length and stride are only nominal
     format          name of the file format, or None to detect it
     folder          the config's `published` clips, which are imported in place of the dataset's own
+    role            that folder's key under `published` if it is a further import's, because the first has segments
     """
 
     length: int = USUAL_CLIP_FRAMES
@@ -26,6 +27,7 @@ class ClipImport:
     segments: bool = False
     format: str | None = None
     folder: Path | None = None
+    role: str | None = None
 
     @property
     def has_usual_rows(self) -> bool:

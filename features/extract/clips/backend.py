@@ -18,6 +18,11 @@ from features.store.artifact import ArtifactWriter
 TYPICAL_STRIDE = 16
 
 
+def are_plain_clips(length: int | None, stride: int | None, tail: str) -> bool:
+    """Return whether clips of 16 frames follow each other. The extra one of `repeat-extra` may repeat a frame."""
+    return length == stride == TYPICAL_STRIDE and tail != "repeat-extra"
+
+
 class ClipBackendRecipe(BackendRecipe):
     """Base class of the recipes of `clips` backends; the `source` of a `ClipsRecipe`."""
 
@@ -43,6 +48,11 @@ class ClipBackendRecipe(BackendRecipe):
     def _clip_view(self) -> View | None:
         """The view that the backend passes to `split_into_clips`; None if it may choose its clips otherwise."""
         return None
+
+    def _has_plain_clips(self, is_sampled: bool) -> bool:
+        """Return whether row k is known to cover the frames 16 k to 16 k + 15, and to share none with another row."""
+        view = self._clip_view
+        return view is not None and not view.fps and are_plain_clips(view.length, view.stride, view.tail)
 
     def usual_clips(self, frames: int) -> int:
         """Estimate the number of clips in a video with this many frames."""

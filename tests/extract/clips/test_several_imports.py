@@ -142,6 +142,44 @@ def test_an_import_of_another_length_stops_the_run_before_any_feature(lab):
     assert not [*Path("store").rglob("*.clips.*"), *Path("store").rglob("*.model.*")]
 
 
+SEGMENTS = {"backend": "import", "provenance": "my segments", "layout": "segments"}
+
+
+def with_segments(clips):
+    """Return settings whose first import has 32 segments."""
+    for file in Path("i3d").rglob("*.npy"):
+        np.save(file, np.resize(np.load(file), (32, 5)))
+    return settings(
+        [SEGMENTS, *clips], {f"clips-{each['label']}": PUBLISHED[f"clips-{each['label']}"] for each in clips}, []
+    )
+
+
+@pytest.mark.parametrize(("clips", "frames"), [([AUDIO, TEXT], 64), ([TEXT, AUDIO], 70)])
+def test_beside_segments_the_first_import_of_clips_gives_the_length(lab, clips, frames):
+    run = open_run(lab.run(**with_segments(clips)).config)
+    assert run.videos.frames.tolist() == [frames] * 4 and not run.has_failures
+    assert np.flatnonzero(run.dataset.labels("test/d_label_B1-0-0") == 1)[0] in (15, 16)
+
+    library = Library("store")
+    with library.read("xd_violence", "test/c_label_A", "clips") as segments:
+        assert segments["stop"][-1] == frames
+    with library.read("xd_violence", "test/c_label_A", "clips-audio") as audio:
+        assert audio["start"][:].tolist() == [0, 16, 32, 48]
+
+
+def test_beside_segments_the_clips_must_still_agree(lab):
+    np.save("clip/c_label_A.npy", np.zeros((200, 2), np.float32))
+    with pytest.raises(DatasetError, match="cover 200 frames, but the first import of clips covers 64"):
+        lab.run(**with_segments([AUDIO, TEXT]))
+
+
+def test_a_video_with_only_segments_gets_no_length_from_them(lab, caplog):
+    Path("vggish/train/a_label_A__vggish.npy").unlink()
+    run = open_run(lab.run(**with_segments([AUDIO])).config)
+    assert [bool(key) for key in run.keys["clips"]] == [False, True, True, True]
+    assert "train/a_label_A: it has no precomputed clips-audio, which gives its length" in caplog.text
+
+
 def test_a_video_without_sound_does_not_get_its_other_features_instead(lab):
     Path("vggish/test/c_label_A__vggish.npy").unlink()
     config = settings(published=PUBLISHED | {"clips": "vggish"}, models=[])

@@ -55,7 +55,7 @@ def describe_config(config: Config, stages: Stages | None) -> ConfigFacts:
     return replace(
         facts,
         crop_axis=next((recipe.crop_axis for recipe in recipes if recipe.crop_axis != "auto"), "auto"),
-        clip_import=clip_imports.describe_import(recipes, config.published.get("clips")),
+        clip_import=clip_imports.describe_import(recipes, config.published),
     )
 
 
