@@ -1,7 +1,7 @@
 """Inference of the score layout: one score per frame, or per 16-frame clip under some tail rule."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import PurePosixPath
 
 import numpy as np
@@ -97,8 +97,10 @@ def align_scores(
     frames = {video: len(labels[video]) for video in labelled}
     if first is not None:
         return {**scores, **_from_stated_start(labelled, frames, first, options)}
-    if numbered and _is_one_based(labelled, frames, options):
-        return _without_first(scores)
+    if numbered:
+        options = replace(options, verb=options.numbered_verb)
+        if _is_one_based(labelled, frames, options):
+            return _without_first(scores)
 
     _reject_equal_shortfall(labelled, frames, options)
     return dict(scores)
@@ -159,8 +161,8 @@ def _is_one_based(scores: Mapping[str, np.ndarray], frames: Mapping[str, int], o
     if unscored == 1 and ends_on_last_frame:
         raise DatasetError(
             "scores are numbered from 1, and each video has one score fewer than frames; "
-            f"{options.verb} {options.start(1)} if frame 0 is unscored, or {options.start(0)} if frames are numbered "
-            "from 1 and the last one is unscored"
+            f"{options.verb} {options.start(1)} if frame 0 is unscored, or {options.unscored_end} if frames are "
+            "numbered from 1 and the last one is unscored"
         )
     return False
 
@@ -177,8 +179,8 @@ def _reject_equal_shortfall(scores: Mapping[str, np.ndarray], frames: Mapping[st
     if not are_clip_scores:
         raise DatasetError(
             f"each video has {format_count(shortfall, 'score')} fewer than frames; "
-            f"{options.verb} {options.start(shortfall)} if they are missing at the start, or {options.start(0)} if at "
-            "the end; scores at another frame rate need labels for the same frames"
+            f"{options.verb} {options.start(shortfall)} if they are missing at the start, or {options.unscored_end} "
+            "if at the end; scores at another frame rate need labels for the same frames"
         )
 
 

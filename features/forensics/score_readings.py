@@ -318,7 +318,7 @@ def _split_by_list(
         advice = "add each video's frame count" if can_skip else "use the same names"
         raise ConfigError(
             f"{options.list} names {unknown[0]}, which has no ground truth; the labels are for {next(iter(frames))}, "
-            f"...; {advice}, or {options.verb} the .csv list of an export, with that export's config"
+            f"...; {advice}, or {options.export_list}"
         )
     return _split(row, {video: frames[video] for video in order}, first, options)
 

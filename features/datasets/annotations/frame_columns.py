@@ -54,11 +54,8 @@ def value_column(sheet: Sheet, kind: ColumnKind, chosen: str = "", *, option: st
         candidates = _label_candidates(sheet) if kind is LABEL else _score_candidates(sheet)
     names = ", ".join(sheet.head[column] for column in candidates)
     if len(candidates) > 1:
-        advice = (
-            "keep only the ground truth"
-            if kind is LABEL
-            else f"rename one to {kind.name!r}, or select it with {option}"
-        )
+        selection = f", or select it with {option}" if option else ""
+        advice = "keep only the ground truth" if kind is LABEL else f"rename one to {kind.name!r}{selection}"
         if not any(each.fits(sheet.head[column]) for column in candidates for each in (LABEL, SCORE, ABNORMAL, NORMAL)):
             advice += f"; if each is a video, write rows of video, frame, {kind.name}"
         raise DatasetError(f"{sheet.path}: each of the columns {names} may be the {kind.name}; {advice}")

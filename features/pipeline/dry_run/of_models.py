@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from features.config.stages import ModelStage
+from features.config.stages import PLACEMENT, ModelStage
 from features.datasets.splits import VALIDATION
 from features.models.imported import ScoreImportRecipe
 from features.pipeline.dry_run.comparison import (
@@ -128,6 +128,8 @@ def _other_inputs(comparison: Comparison, stage: ModelStage, step: Step, stored:
         yield "its key now includes the order of its videos"
     elif changed == ["rates"]:
         yield "an earlier release misjudged the frame rate of its videos"
+    elif changed == [PLACEMENT]:
+        yield "an earlier release may have put scores per row on other frames"
     elif changed:
         yield f"the {', '.join(words.get(role, role) for role in changed)} of its videos changed"
     elif step == "score" and revision != stage.scores.revision:
@@ -145,4 +147,6 @@ def _current_inputs(run: Run, stage: ModelStage, step: Step) -> dict[str, list[s
         inputs["annotations"] = run.annotations_digest(stage, rows)
         inputs["validation"] = run.validation_digest(stage)
         inputs["order"] = run.order_digest(stage, rows)
+    else:
+        inputs |= run.stages.placement_inputs(stage)
     return inputs
