@@ -21,7 +21,7 @@ rule evaluate_scores:
         PIPELINE.benchmark("evaluate")
     conda:
         "../envs/core.yaml"
-    threads: 1
+    threads: PIPELINE.cores_to_evaluate()
     resources:
         mem_mb=PIPELINE.memory(4000, "evaluate"),
         gpu=0,

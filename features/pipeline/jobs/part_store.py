@@ -80,6 +80,11 @@ class PartStore:
         if self._store.has(PART_KIND, part.key):
             self._used[part.key] = None
 
+    def add_uses(self, other: PartStore) -> None:
+        """Count what another thread has used and repaired. The caller's order keeps the list of parts reproducible."""
+        self._used |= other._used
+        self.repaired += other.repaired
+
     def list_in(self, out: ArtifactWriter) -> None:
         """Record the parts that were used in the artifact assembled from them, which protects them from `gc`."""
         if self._used:

@@ -12,7 +12,7 @@ from tests.support.stored_poses import CROWD_FRAMES, crowd, stored_crowd
 
 SIZES = {
     "extract.poses.reader.BATCH_ROWS": 7,
-    "evaluate.baselines.flow.FLOW_CHUNK_FRAMES": 7,
+    "evaluate.baselines.flow._BAND_PIXELS": 7 * 24,
     "evaluate.baselines.by_location.MOTION_CHUNK_FRAMES": 7,
 }
 READ_AT_ONCE = {"boxes", "pixels"}

@@ -35,3 +35,12 @@ def test_means_of_frames_and_boxes(fields, frames):
 def test_a_single_frame_has_no_motion():
     means = measure_flow(np.zeros((0, 2, 90, 130), np.float32), 1, table_of([2]))
     assert (means.of_frames.tolist(), means.of_boxes.tolist()) == ([0], [0, 0])
+
+
+@pytest.mark.parametrize("size", [(1, 1), (3, 7), (72, 96), (91, 131), (300, 857)])
+def test_values_of_any_magnitude_keep_the_bits_of_hypot_on_whole_blocks(size):
+    random = np.random.default_rng(0)
+    shape = (4, 2, *size)
+    flow = (random.normal(size=shape) * 10 ** random.uniform(-6, 4, shape)).astype(np.float32)
+    expected = np.hypot(flow[:, 0], flow[:, 1]).reshape(4, -1).sum(axis=1, dtype=np.float64) / np.prod(size)
+    np.testing.assert_array_equal(measure_flow(flow, 4).of_frames, expected)

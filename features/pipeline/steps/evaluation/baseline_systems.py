@@ -21,7 +21,7 @@ from features.pipeline.state.evaluation.caveats import input_caveats
 from features.pipeline.state.evaluation.scope import smoothing_name
 from features.pipeline.state.run import Run
 from features.pipeline.state.training.model_inputs import open_features
-from features.pipeline.steps.evaluation.flow_parts import FlowParts
+from features.pipeline.steps.evaluation.flow_parts import FlowParts, read_flow_scores
 from features.pipeline.steps.evaluation.frame_differences import DifferencedVideo
 from features.store.artifact import Artifact
 from features.store.digest import digest
@@ -42,10 +42,11 @@ def comparable_baselines(names: Sequence[str], stage: ModelStage) -> tuple[str, 
 
 
 class BaselineSystems:
-    """Computes baselines for the videos `rows` (video ID -> row of the run)."""
+    """Computes baselines for the videos `rows` (video ID -> row of the run). Those on flow use the `threads`."""
 
-    def __init__(self, run: Run, rows: Mapping[str, int], parts: PartStore) -> None:
+    def __init__(self, run: Run, rows: Mapping[str, int], parts: PartStore, threads: int = 1) -> None:
         self._run, self._rows, self._parts = run, rows, parts
+        self._threads = threads
 
     def build(self, names: Sequence[str]) -> list[System]:
         """Return the named baselines, followed by a smoothed copy of each for every smoothing that a model has."""
@@ -69,21 +70,25 @@ class BaselineSystems:
                 yield System(name, "baseline", scores, system.training, caveats=system.caveats)
 
     def _system(self, baseline: Baseline) -> System:
-        score = self._stored_scores if {*DENSE_FEATURES, PIXELS}.intersection(baseline.reads) else self._scores
         return System(
             baseline.name,
             "baseline",
-            {video: score(baseline, video) for video in self._rows},
+            self._scores_by_video(baseline),
             self._footage_note() if baseline.name == BY_PLACE_BASELINE else "",
             objects=partial(self._objects, baseline) if baseline.objects else None,
             caveats=input_caveats(self._run, baseline.reads),
         )
 
+    def _scores_by_video(self, baseline: Baseline) -> dict[str, np.ndarray]:
+        if baseline.name in (MEAN_FLOW, BOX_FLOW):
+            scores = read_flow_scores(self._run, [*self._rows.values()], baseline.name, self._parts, self._threads)
+            return dict(zip(self._rows, scores, strict=True))
+
+        score = self._stored_scores if {*DENSE_FEATURES, PIXELS}.intersection(baseline.reads) else self._scores
+        return {video: score(baseline, video) for video in self._rows}
+
     def _stored_scores(self, baseline: Baseline, video: str) -> np.ndarray:
         row = self._rows[video]
-        if baseline.name in (MEAN_FLOW, BOX_FLOW):
-            return FlowParts(self._run, row, self._parts).frame_scores(baseline.name)
-
         inputs = {kind: self._input_key(kind, row) for kind in baseline.reads}
         if baseline.name == BY_PLACE_BASELINE:
             inputs["context"] = digest("context", [self._footage_digest, self._camera(row)])

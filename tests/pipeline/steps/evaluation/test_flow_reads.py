@@ -1,14 +1,19 @@
 """How much flow an evaluation reads, what the plan expects of that, and how long the results are kept."""
 
 import shutil
+import threading
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
 import pytest
 
+from features.errors import DatasetError
 from features.evaluate.baselines.flow import BOX_FLOW
 from features.evaluate.evaluation import Evaluation
+from features.pipeline.commands.direct.conditions import local_resources
 from features.pipeline.estimates.evaluation import SECONDS_PER_FLOW_MEGAPIXEL
+from features.pipeline.steps.evaluation import flow_parts
 from features.pipeline.steps.evaluation.flow_parts import EACH_BOX
 from features.store.arrays.lazy import LazyArray
 from features.store.parts import PART_KIND
@@ -194,3 +199,79 @@ def test_changed_boxes_get_their_own_mean_flow(evaluate, monkeypatch, change, ro
     evaluate("Boxes", column=1, features=features, store="fresh", work="fresh-work")
     assert box_flow_localisation("store") == box_flow_localisation("fresh")
     assert box_flow_localisation("fresh")["rbdc"] > 0
+
+
+@pytest.fixture
+def use_threads(evaluate, monkeypatch):
+    """Return a function that gives the evaluation this many threads."""
+    step = labs.STEPS["evaluate"]
+    return lambda threads: monkeypatch.setitem(labs.STEPS, "evaluate", lambda job: step(replace(job, threads=threads)))
+
+
+def before_each_video(monkeypatch, action):
+    """Call `action` with the arguments of each measurement, in its thread."""
+    measure = flow_parts.measure_flow
+
+    def measure_flow(*arguments):
+        action(*arguments)
+        return measure(*arguments)
+
+    monkeypatch.setattr(flow_parts, "measure_flow", measure_flow)
+
+
+def stored_evaluation(folder):
+    store = Store(folder)
+    (stored,) = (each for each in store.artifacts() if each.kind == "evaluation")
+    with store.open(stored.kind, stored.key) as artifact:
+        return stored.key, artifact.meta["digest"], artifact.meta["statistics"]
+
+
+def test_videos_are_measured_side_by_side_with_the_same_result(evaluate, use_threads, monkeypatch):
+    for suffix in ("videos/{}.avi", "test_pixel_mask/{}.npy", "test_frame_mask/{}.npy"):  # copies share their parts
+        shutil.copy("data/testing/" + suffix.format("01_0015"), "data/testing/" + suffix.format("01_0016"))
+    evaluate("Boxes")
+
+    all_started = threading.Barrier(3, timeout=60)
+    before_each_video(monkeypatch, lambda *_: all_started.wait())
+    use_threads(64)
+    evaluate("Boxes", store="threaded", work="threaded-work")
+    assert stored_evaluation("threaded") == stored_evaluation("store")
+
+
+def test_large_frames_get_fewer_threads(evaluate, use_threads, monkeypatch):
+    threads = set()
+    before_each_video(monkeypatch, lambda *_: threads.add(threading.get_ident()))
+    monkeypatch.setattr(flow_parts, "_BYTES_PER_PIXEL", flow_parts._MEMORY_BYTES // (72 * 96))
+    use_threads(64)
+    evaluate("Boxes")
+    assert len(threads) == 1
+
+
+def test_an_error_in_one_video_stops_the_others(evaluate, use_threads, monkeypatch):
+    both_started = threading.Barrier(2, timeout=60)
+    stopped = []
+
+    def fail_or_measure_for_long(fields, frames, boxes, check):
+        both_started.wait()
+        if frames == FRAMES["01_0015"]:
+            raise DatasetError("it is broken")
+        with pytest.raises(flow_parts.CancelledError):
+            for _ in range(6000):
+                check()
+                threading.Event().wait(0.01)
+        stopped.append(frames)
+        check()
+
+    before_each_video(monkeypatch, fail_or_measure_for_long)
+    use_threads(2)
+    with pytest.raises(DatasetError, match="it is broken"):
+        evaluate("Boxes")
+    assert stopped == [FRAMES["01_0014"]]
+
+
+@pytest.mark.parametrize(("seconds", "cores", "threads"), [(0, 8, 1), (2.5, 8, 3), (19, 2, 2), (3600, 64, 16)])
+def test_the_job_gets_cores_for_the_flow_that_it_reads(lab, seconds, cores, threads):
+    plan = lab.plan(features={"flow": "dis"}, models=[])
+    (batch,) = plan.batches["evaluate"]
+    plan = replace(plan, batches={**plan.batches, "evaluate": [replace(batch, seconds=seconds)]})
+    assert local_resources(plan, cores).threads_of_job("evaluate", batch.id) == threads
