@@ -17,7 +17,7 @@ from features.errors import ConfigError, DatasetError, FeaturesError, SourceErro
 from features.exchange.export.frames import decodable_frames, sampling_in
 from features.forensics.audit_checks import AuditCheck, format_names
 from features.forensics.damaged_frames import labels_of_scored_frames
-from features.forensics.ground_truth import AuditGroundTruth, ground_truth_from_dataset
+from features.forensics.ground_truth import AuditGroundTruth, ground_truth_from_dataset, read_frame_rate
 from features.forensics.score_layout import infer_layout
 from features.forensics.score_readings import GivenScores, Reading, best_reading, tolerated_frames
 from features.forensics.video_names import match_video_names
@@ -54,13 +54,22 @@ class AuditedFrames:
         """
         reading = best_reading(given, _lengths(self.truth), self.numbers)
         self._require_certain(reading)
-        truth = replace(self.truth, fps=fps or self.truth.fps)
+        truth = replace(self.truth, fps=fps or self.truth.fps or self._rates_of_videos())
         if self.sampling and reading.is_sampled:
-            rate = self.sampling.nominal_rate(truth.fps) if truth.fps else self.sampling.fps
+            rate = _sampled_rate(self.sampling, truth.fps)
             truth = replace(truth, name=f"{truth.name} (sampled frames)", labels=self.labels, fps=rate, published=())
         elif self.dataset:
             truth = replace(truth, labels=labels_of_scored_frames(self.dataset, truth.labels, reading.scores))
         return reading.scores, truth, self._warnings(reading)
+
+    def _rates_of_videos(self) -> dict[str, float] | None:
+        """Return the frame rate of each labelled video; None unless all of them have one."""
+        rates = {}
+        for video in _videos(self.dataset, self.truth) if self.dataset else ():
+            if (rate := read_frame_rate(video)) is None:
+                return None
+            rates[video.id] = rate
+        return rates if rates.keys() == self.truth.labels.keys() else None
 
     def _require_certain(self, reading: Reading) -> None:
         if reading.given.is_row and not reading.given.listed and len(reading.scores) > 1:
@@ -124,6 +133,12 @@ def frames_of_dataset(dataset: Dataset, name: str, listed: Sequence[ListedVideo]
 
     others = [video for video, count in stated.items() if abs(count - known[video]) > tolerated_frames(known[video])]
     return AuditedFrames(ground_truth_from_dataset(dataset, name, listed), dataset, other_lengths=others)
+
+
+def _sampled_rate(sampling: Sampling, fps: float | Mapping[str, float] | None) -> float | dict[str, float] | None:
+    if isinstance(fps, Mapping):
+        return {video: sampling.nominal_rate(rate) for video, rate in fps.items()}
+    return sampling.nominal_rate(fps) if fps else sampling.fps
 
 
 def _sampling(config: Config, dataset: Dataset) -> Sampling | None:

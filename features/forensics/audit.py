@@ -36,13 +36,13 @@ class AlarmOptions:
     """Options for evaluating alarms.
 
     Attributes:
-        fps: Frame rate, or None if unknown.
+        fps: Frame rate of all videos or of each by name, or None if unknown.
         per_hour: False alarms allowed per hour of normal video. The lowest threshold that meets this is used.
         threshold: The audited system's own threshold, which overrides `per_hour`. Baselines are then allowed as many
             false alarms as it produces.
     """
 
-    fps: float | None = None
+    fps: float | Mapping[str, float] | None = None
     per_hour: float = 1.0
     threshold: float | None = None
 
@@ -333,7 +333,8 @@ def evaluate_alarms(
     `scorers` maps scorer name -> video -> scores (frames,).
     """
     fps = terms.fps or ASSUMED_FPS
-    tests = {name: AlarmEvaluator(scores, labels, dict.fromkeys(labels, fps)) for name, scores in scorers.items()}
+    rates = fps if isinstance(fps, Mapping) else dict.fromkeys(labels, fps)
+    tests = {name: AlarmEvaluator(scores, labels, rates) for name, scores in scorers.items()}
     own, *others = tests.items()
     threshold = own[1].threshold(terms.per_hour) if terms.threshold is None else terms.threshold
     rows = [ScorerAlarms(own[0], threshold, own[1].figures(threshold))]

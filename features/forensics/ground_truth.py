@@ -20,9 +20,9 @@ from features.datasets.annotations.interval_entries import read_entries
 from features.datasets.annotations.interval_tables import ListedAnomalies
 from features.datasets.annotations.range_table import RangeTable, open_range_table
 from features.datasets.annotations.video_lists import ListedVideo
-from features.datasets.base import Dataset
+from features.datasets.base import Dataset, Video
 from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry
-from features.errors import ConfigError, DatasetError
+from features.errors import ConfigError, DatasetError, SourceError
 from features.forensics.audit import PUBLISHED_RESULTS, PublishedResult
 from features.forensics.audit_files import read_values
 from features.forensics.score_layout import split_row
@@ -43,14 +43,14 @@ class AuditGroundTruth:
 
     labels     frame labels by video, int (frames,)
     abnormal   the abnormal videos, if the dataset lists them
-    fps        frame rate, if the dataset has one
+    fps        frame rate of all videos or of each, if it is known
     published  results reported for this dataset in the literature
     """
 
     name: str
     labels: Mapping[str, np.ndarray]
     abnormal: Sequence[str] | None = None
-    fps: float | None = None
+    fps: float | Mapping[str, float] | None = None
     published: Sequence[PublishedResult] = ()
 
 
@@ -81,6 +81,25 @@ def count_frames(video: Path) -> int:
     from features.video.reading import make_index  # most audits decode nothing
 
     return make_index(video).original_length
+
+
+def read_frame_rate(video: Video) -> float | None:
+    """Return a video's mean frame rate, as a run counts it; None if it states none or cannot be read."""
+    from features.video.confirmation import make_provisional_index  # most audits decode nothing
+    from features.video.image_folders.image_rate import stated_rate
+    from features.video.reading import make_index
+
+    if video.recording:
+        return video.recording.fps
+    try:
+        if video.path.is_dir():
+            stated = stated_rate(video.path)
+            return float(stated.fps) if stated else None
+        # The packets have the times. No frame is read with this index, so nothing is written to its folder.
+        index = make_provisional_index(video.path, video.path.parent) or make_index(video.path)
+    except SourceError:
+        return None
+    return None if index._is_rate_assumed else index.fps
 
 
 def _truth_of_annotation(dataset: WeakDataset, name: str, listed: Sequence[ListedVideo]) -> AuditGroundTruth:
