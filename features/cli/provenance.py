@@ -11,6 +11,7 @@ from textwrap import shorten
 from typing import Any
 
 from features.cli.shared import arguments, output, stores
+from features.store.inspection.backend_names import with_backend_names
 from features.store.inspection.provenance import describe_software, input_digests, iter_weights, trace_provenance
 from features.store.inspection.recipe_diff import format_value
 from features.utils.text.formatting import printable
@@ -66,6 +67,7 @@ def _tree(
 
 def format_recipe_line(recipe: Mapping[str, Any]) -> str:
     """Format a recipe as one line: its backend and as many parameters as fit, nested recipes last."""
+    recipe = with_backend_names(recipe)
     parameters = sorted(recipe["parameters"].items(), key=lambda pair: isinstance(pair[1], Mapping))
     listed = ", ".join(f"{name} {_parameter(value)}" for name, value in parameters if value is not None)
     return printable(

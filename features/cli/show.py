@@ -5,6 +5,7 @@ from typing import Any
 
 from features.cli.shared import arguments, output, stores
 from features.store.artifact import Artifact
+from features.store.inspection.backend_names import with_backend_names
 from features.utils.text.formatting import format_size
 
 EXAMPLE = """
@@ -43,7 +44,7 @@ def _format_artifact(result: dict[str, Any]) -> str:
     arrays = result.pop("arrays")
     lines = [f"{result['kind']} {result['key']}", f"file      {result.pop('file')}, {format_size(result['bytes'])}"]
     sections = {
-        "recipe": output.format_nested(result["recipe"]),
+        "recipe": output.format_nested(with_backend_names(result["recipe"])),
         "inputs": output.format_nested(result["inputs"]),
         "arrays": [
             f"  {name}: {array['dtype']} {tuple(array['shape'])} {_format_array_notes(array)}".rstrip()

@@ -15,6 +15,7 @@ from features.models.folds import FoldsRecipe
 from features.pipeline.state.backend_names import own_backends
 from features.recipe import SOURCE, Recipe, Weights
 from features.registry import names
+from features.store.inspection.backend_names import backend_name
 from features.store.inspection.recipe_diff import ABSENT, diff_mappings, format_value
 from features.store.lookup.omitted_defaults import installed_defaults, is_recipe, restore_defaults
 from features.user_code.hashing.declarations import member
@@ -251,7 +252,7 @@ def _format(value: Any) -> str:
     if value == ABSENT:
         return DEFAULT
     if is_recipe(value) or _is_weights(value):
-        value = value["backend"] if is_recipe(value) else value["name"]
+        value = backend_name(value) if is_recipe(value) else value["name"]
     text = format_value(value) or '""'
     is_long = len(text) > MAX_VALUE_LENGTH and not isinstance(value, str)
     return f"{text[:MAX_VALUE_LENGTH]}..." if is_long else text
