@@ -4,6 +4,7 @@ import json
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -101,17 +102,45 @@ def format_values(values: Mapping[str, Any]) -> str:
 
 
 def as_history(entries: Sequence[Entry]) -> list[Entry]:
-    """Prepare entries for JSON. Of too many with the same names, evenly spaced ones are kept."""
+    """Prepare entries for JSON. Of too many with the same names, those with the extreme values are kept."""
     by_names: dict[tuple[str, ...], list[int]] = {}
     for number, entry in enumerate(entries):
         by_names.setdefault(tuple(entry), []).append(number)
-    kept = sorted(number for numbers in by_names.values() for number in evenly_spaced(numbers, MAX_ENTRIES))
+    kept = sorted(number for numbers in by_names.values() for number in _thinned(entries, numbers))
     return [{name: _finite(value) for name, value in entries[number].items()} for number in kept]
 
 
-def evenly_spaced(values: Sequence[Any], count: int) -> list[Any]:
-    """Return at most `count` of the values, including the first and the last."""
-    return [values[at] for at in np.linspace(0, len(values) - 1, min(count, len(values))).round().astype(int)]
+def _thinned(entries: Sequence[Entry], numbers: Sequence[int]) -> Sequence[int]:
+    """Choose at most `MAX_ENTRIES` among the entries with these numbers, which have the same names."""
+    if len(numbers) <= MAX_ENTRIES:
+        return numbers
+    names = [name for name in entries[numbers[0]] if name not in COUNTERS]
+    values = np.array([[_as_float(entries[number][name]) for name in names] for number in numbers])
+    return [numbers[row] for row in with_extremes(values, MAX_ENTRIES)]
+
+
+def _as_float(value: Any) -> float:
+    return float(value) if isinstance(value, int | float) and abs(value) < 1e300 else math.nan
+
+
+def with_extremes(values: np.ndarray, count: int) -> list[int]:
+    """Choose about `count` or fewer rows of float (rows, columns), so that each column's curve keeps its outline.
+
+    These are the first and last row, and in evenly spaced bins each column's lowest, highest and first missing value.
+
+    >>> with_extremes(np.array([[2, 2, 9, 2, 1, np.nan, 2, 2.0]]).T, 5)
+    [0, 2, 4, 5, 7]
+    """
+    if len(values) <= count:
+        return [*range(len(values))]
+
+    is_missing = np.isnan(values)
+    ranks = np.hstack([np.where(is_missing, -np.inf, values), np.where(is_missing, -np.inf, -values), is_missing])
+    bins = max(1, (count - 2) // max(1, ranks.shape[1]))
+    kept = {0, len(values) - 1}
+    for start, stop in pairwise(np.linspace(0, len(values), bins + 1).astype(int)):
+        kept.update((start + ranks[start:stop].argmax(axis=0)).tolist())
+    return sorted(kept)
 
 
 def _finite(value: Any) -> Any:

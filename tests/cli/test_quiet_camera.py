@@ -10,7 +10,6 @@ import pytest
 
 from bench.quiet_cameras import FPS, ROOM_SIZE, read_frames, write_clip
 from features.pipeline.commands import launcher
-from features.report.media import embedding
 from tests.cli.test_camera_changes import FEATURES, footage, write
 from tests.support.in_process import in_this_process
 
@@ -116,7 +115,7 @@ def test_a_test_video_from_another_camera_counts_as_unscored(features):
 
 
 def test_a_run_says_when_its_page_needs_the_folder_of_previews(features, monkeypatch):
-    monkeypatch.setattr(embedding, "MAX_EMBEDDED_BYTES", 40_000)
+    monkeypatch.setattr("features.report.page.MAX_PAGE_BYTES", 100_000)
     write(Path("normal/walk.mp4"), footage(1, 6))
     write(Path("new/runner.mp4"), footage(5, 4))
     output, _ = run(features, "--normal", "normal", "--config", FEATURES)

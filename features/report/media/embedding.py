@@ -7,8 +7,6 @@ from features.report.data import Preview, ReportData
 from features.report.sections.cards import highlighted_events, videos_with_cards
 from features.utils.text.formatting import format_count
 
-MAX_EMBEDDED_BYTES = 30_000_000  # further files are linked
-
 
 def media_paths(data: ReportData) -> list[str]:
     """Return the paths of all media files. Those of alarms that the page does not show are copied as their clips."""
@@ -16,16 +14,23 @@ def media_paths(data: ReportData) -> list[str]:
     return list(dict.fromkeys([*_shown_paths(data), *_posters(clips), *_videos(clips)]))
 
 
-def read_embedded_files(folder: Path, data: ReportData) -> dict[str, bytes]:
-    """Read the page's media files from `folder` in order of importance, as far as they fit. Returns them by path."""
+def read_embedded_files(folder: Path, data: ReportData, room: int) -> dict[str, bytes]:
+    """Read the page's media files from `folder` in order of importance, as far as they fit. Returns them by path.
+
+    `room` is the number of bytes that they may take in the page.
+    """
     files = {}
-    room = MAX_EMBEDDED_BYTES
     for path in _shown_paths(data):
         file = folder / Path(path).name
-        if file.stat().st_size <= room:
+        if (size := embedded_size(file.stat().st_size)) <= room:
             files[path] = file.read_bytes()
-            room -= len(files[path])
+            room -= size
     return files
+
+
+def embedded_size(size: int) -> int:
+    """Return the length in base64 of a file with this many bytes."""
+    return 4 * -(-size // 3)
 
 
 def linked_paths(data: ReportData) -> list[str]:

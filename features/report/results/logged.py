@@ -49,4 +49,4 @@ def format_logged(value: float) -> str:
     >>> [format_logged(value) for value in (24_700_113, 1523.4, 31.256, 0.5)]
     ['24,700,113', '1,523', '31.26', '0.5']
     """
-    return f"{value:,.0f}" if abs(value) >= 1000 else f"{value:.4g}"
+    return f"{value:,.0f}" if 1000 <= abs(value) < 1e15 else f"{value:.4g}"

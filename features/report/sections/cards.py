@@ -32,7 +32,7 @@ MAX_PEOPLE_PER_CARD = 12  # per card, highest scores first
 MAX_EVENTS_PER_CARD = 3  # events listed per card
 MARGIN_SECONDS = 1.0  # before and after an event
 MAX_PEAK_DISTANCE_SECONDS = 4.0  # on each side of the peak of a long event
-HEADROOM = 1.5  # maximum factor by which the score axis is extended to include a high threshold
+HEADROOM = 1.15  # the least height of the score axis, relative to that of the threshold
 # The title of a top event that normal footage has too. Its clip marks an object, which may well be an anomaly.
 _NOT_RARE = "highest score of this video"
 
@@ -320,16 +320,16 @@ def _excerpt(video: ReportVideo, event: DescribedEvent) -> tuple[float, float] |
 def _score_ranges(data: ReportData) -> dict[str, tuple[float, float]]:
     """Return each scorer's axis range, shared by all cards: from its minimum to its upper outlier fence.
 
-    The range is extended towards the threshold so that normal videos look flat. A threshold far above all scores is
-    drawn at the top edge.
+    The range includes the threshold, with room above it. So a curve crosses that line exactly where its scores do.
     """
     scales = {}
     for name in {*data.scorers, *(name for video in data.videos for name in video.curves)}:
         pooled = np.concatenate([np.zeros(0), *(video.curves.get(name, ()) for video in data.videos)])
         pooled = pooled[np.isfinite(pooled)]
         low, high = (float(pooled.min()), min(float(pooled.max()), upper_fence(pooled))) if len(pooled) else (0.0, 1.0)
-        if name in data.thresholds:
-            high = max(high, min(data.thresholds[name].value, low + HEADROOM * (high - low)))
+        if name in data.thresholds and np.isfinite(threshold := data.thresholds[name].value):
+            low = min(low, threshold)
+            high = max(high, low + HEADROOM * (threshold - low))
         scales[name] = low, high if high > low else low + 1.0
     return scales
 

@@ -7,7 +7,7 @@ from typing import Any
 import numpy as np
 from markupsafe import Markup
 
-from features.models.history import COUNTERS, Entry, read_histories
+from features.models.history import COUNTERS, Entry, read_histories, single_values, with_extremes
 from features.report.charts import (
     DASHES,
     MAX_CURVE_POINTS,
@@ -18,6 +18,7 @@ from features.report.charts import (
     to_inline_svg,
 )
 from features.report.data import TrainingCurve
+from features.report.results.logged import format_logged
 
 MAX_CHARTS, MAX_LINES = 24, 24
 MAX_SINGLE_VALUES = 48
@@ -29,15 +30,18 @@ def read_training_curves(label: str, method: str, statistics: Mapping[str, Any])
     for fold, history in read_histories(statistics):
         series: dict[tuple[str, str], list[Entry]] = {}
         for entry in history:
-            # Text such as a phase tells curves apart, unless every entry has its own.
+            # Text such as a phase tells curves apart.
             part = ", ".join(f"{name} {value}" for name, value in entry.items() if isinstance(value, str))
             for name in (name for name, value in entry.items() if name not in COUNTERS and _is_number(value)):
                 series.setdefault((str(name), part), []).append(entry)
+        constants = single_values(history)
         for (quantity, part), entries in _joined_if_scattered(series).items():
             counter, x = _counter(entries)
             y = np.array([entry[quantity] for entry in entries], np.float64)
             name = ", ".join(filter(None, [label, fold, part]))
-            yield TrainingCurve(method, quantity, counter, label, name, _averaged(x), _averaged(y), float(y[-1]))
+            kept = [-1] if quantity in constants else with_extremes(y[:, None], MAX_CURVE_POINTS)
+            x, y = x[kept], y[kept]
+            yield TrainingCurve(method, quantity, counter, label, name, (*x.tolist(),), (*y.tolist(),), float(y[-1]))
 
 
 def _is_number(value: Any) -> bool:
@@ -45,12 +49,15 @@ def _is_number(value: Any) -> bool:
 
 
 def _joined_if_scattered(series: dict[tuple[str, str], list[Entry]]) -> dict[tuple[str, str], list[Entry]]:
-    if len({part for _, part in series}) <= MAX_LINES:
-        return series
+    """Ignore text that has too many values, or another one at each step, as the name of a checkpoint has."""
     joined: dict[tuple[str, str], list[Entry]] = {}
     for (quantity, _), entries in series.items():
         joined.setdefault((quantity, ""), []).extend(entries)
-    return joined
+
+    are_points = all(len(entries) == 1 for entries in series.values())
+    has_curve = any(len(entries) > 1 and _counter(entries)[0] in COUNTERS for entries in joined.values())
+    has_many_parts = len({part for _, part in series}) > MAX_LINES
+    return joined if has_many_parts or (are_points and has_curve) else series
 
 
 def _counter(entries: Sequence[Entry]) -> tuple[str, np.ndarray]:
@@ -61,10 +68,6 @@ def _counter(entries: Sequence[Entry]) -> tuple[str, np.ndarray]:
             if (np.diff(values) > 0).all():
                 return name, values
     return "log entry", np.arange(1.0, len(entries) + 1)
-
-
-def _averaged(values: np.ndarray) -> tuple[float, ...]:
-    return tuple(float(part.mean()) for part in np.array_split(values, min(len(values), MAX_CURVE_POINTS // 2)))
 
 
 def training_context(curves: Sequence[TrainingCurve], model_styles: Mapping[str, LineStyle]) -> dict[str, Any]:
@@ -85,14 +88,14 @@ def training_context(curves: Sequence[TrainingCurve], model_styles: Mapping[str,
             "method": group[0].method,
             "quantity": group[0].quantity,
             "chart": _plot(group, styles),
-            "legend": [(swatch(styles[curve.name]), curve.name, f"{curve.last:.4g}") for curve in group],
+            "legend": [(swatch(styles[curve.name]), curve.name, format_logged(curve.last)) for curve in group],
         }
         for group in shown
     ]
     return {
         "has_training": bool(charts or points),
         "training": charts,
-        "single_values": [(point.name, point.quantity, f"{point.last:.4g}") for point in points],
+        "single_values": [(point.name, point.quantity, format_logged(point.last)) for point in points],
         "hidden_curves": len(curves) - len(points) - sum(map(len, shown)),
     }
 

@@ -12,7 +12,9 @@ import av
 import numpy as np
 import pytest
 
+from features.evaluate.events.ranking import DescribedEvent
 from features.exchange.view.videos import read_predictions
+from features.models.events import AnomalyEvent
 from features.pipeline.steps.reporting import alarm_clips
 from features.pipeline.steps.reporting.scored_events import ModelScores, with_events
 from features.report import summary
@@ -108,6 +110,8 @@ def test_unchecked_footage_is_never_an_all_clear(tmp_path, statistics, status, h
 @pytest.mark.parametrize("defect", ["", "cut off"])
 def test_every_output_has_the_visits_and_no_all_clear(tmp_path, defect):
     data = report(tmp_path, {"a": curve(50), "c": curve(50)})
+    harmless = {data.scorers[0]: [DescribedEvent(AnomalyEvent(10, 20, 15, 0.1))]}
+    data = replace(data, videos=[replace(video, moments=harmless) for video in data.videos])
     visits = [OffHoursActivity(video, BEGAN[video], 2.0, 1.5) for video in "ac"]
     day = CameraDay("a", [0.5] * 24, {"2026-12-24": [0.1] * 24}, visits, [9, 11])
     data = replace(data, days=[day], videos=[data.videos[0], replace(data.videos[1], defect=defect)])
@@ -121,7 +125,7 @@ def test_every_output_has_the_visits_and_no_all_clear(tmp_path, defect):
     lines = [*summary.describe_status(data, build_event_table(data)), *summary.describe_top_events(data)]
     for text in (result["headline"], " ".join(lines), render_page(data)):
         assert "2 visits at an hour that is usually quiet." in text
-        assert not re.search("No alarms in|[Nn]othing (was found|stands out)", text)
+        assert not re.search("No alarms|[Nn]othing (was found|stands out)", text)
 
 
 def test_every_output_says_that_hours_were_not_checked(tmp_path):

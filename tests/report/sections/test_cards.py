@@ -1,5 +1,6 @@
 """The events at the top of the page, and the video cards."""
 
+import re
 from dataclasses import replace
 
 import numpy as np
@@ -98,3 +99,17 @@ def test_many_persons_are_limited_to_the_highest_scores():
 
 def test_persons_without_any_score_are_left_out():
     assert top_people([person(1, 0, np.nan), PersonTimeline(2, np.array([1]), np.array([np.nan]))])[0][0].person == 1
+
+
+@pytest.mark.parametrize("limit", [-3.0, 2.0, 5.0, 8.19, 500.0])
+def test_a_curve_reaches_the_drawn_threshold_only_where_its_scores_do(limit):
+    curve = np.linspace(0, 0.5, 250)
+    curve[[50, 100, 150]] = 5.5
+    builder = page_of([replace(video("quiet", 5.5), curves={"net": curve})], limit)
+    low, high = builder.score_range
+    assert low <= limit < high
+
+    level, line = re.findall(r'<path class="line[^>]* d="M([^"]*)"', str(builder.cards()[0].chart))
+    threshold_y = int(re.findall(r"\d+", level)[1])
+    peak_y = np.cumsum([*map(int, re.findall(r"-?\d+", line)[1::2])]).min()
+    assert np.sign(threshold_y - peak_y) == np.sign(5.5 - limit)  # y grows downwards

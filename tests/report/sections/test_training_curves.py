@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from features.models.history import read_histories
-from features.report.charts import assign_line_styles
+from features.report.charts import MAX_CURVE_POINTS, assign_line_styles
 from features.report.data import ReportData, ReportVideo
 from features.report.page import render_page
 from features.report.rendering import render_template
@@ -42,19 +42,21 @@ def test_text_separates_curves_and_a_missing_value_leaves_a_gap():
     drawn = curves([{"phase": phase, "epoch": 0, "loss": loss} for phase, loss in (("a", 1), ("b", None))])
     assert [curve.name for curve in drawn] == ["idea, phase a", "idea, phase b"] and np.isnan(drawn[1].y).all()
     (scattered,) = curves([{"note": f"batch {step}", "step": step, "loss": 1 / step} for step in range(1, 2001)])
-    assert len(scattered.y) == 300 and scattered.last == 1 / 2000
+    assert len(scattered.y) <= MAX_CURVE_POINTS and scattered.last == 1 / 2000
     assert len(context_of([*drawn, scattered])["training"]) == 1  # the others have one point each
 
 
 def test_names_are_escaped_and_left_out_curves_are_counted(monkeypatch):
     monkeypatch.setattr("features.report.sections.training_curves.MAX_CHARTS", 1)
-    page = render_template("training.html", **context_of(curves([{"<b>": 1, "other": 2}] * 2, "<i>")))
+    page = render_template(
+        "training.html", **context_of(curves([{"<b>": 1, "other": 2}, {"<b>": 3, "other": 4}], "<i>"))
+    )
     assert "<b>" not in page and "<i>" not in page and "1 more series" in page
 
 
 def test_a_model_has_one_colour_on_the_whole_page():
     """Only the second model trains, and it has the most curves that a chart shows."""
-    history = [{"phase": f"p{phase}", "epoch": epoch, "loss": 1} for phase in range(MAX_LINES) for epoch in (0, 1)]
+    history = [{"phase": f"p{phase}", "epoch": epoch, "loss": epoch} for phase in range(MAX_LINES) for epoch in (0, 1)]
     video = ReportVideo("a", 3, curves={"first": np.arange(3.0), "idea": np.arange(3.0)})
     data = ReportData("d", "c", "w", videos=[video], scorers=["first", "idea"], training=curves(history))
 
@@ -72,6 +74,32 @@ def test_a_series_of_one_point_is_a_number():
 
     page = render_template("training.html", **context_of(curves([{"<b>": 0.125}])))
     assert ">0.125<" in page and "<svg" not in page and "<b>" not in page
+
+
+def test_a_long_log_is_drawn_with_its_own_numbers_and_extremes():
+    losses = [1 / step for step in range(1, 2001)]
+    losses[999], losses[1200], losses[1500] = 5.0, -1.0, None
+    (curve,) = curves([{"step": step, "loss": loss} for step, loss in enumerate(losses, start=1)])
+    assert {1, 1000, 1201, 1501, 2000} <= {*curve.x} and len(curve.x) <= MAX_CURVE_POINTS
+    np.testing.assert_array_equal(curve.y, np.array([losses[int(step) - 1] for step in curve.x], float))
+
+
+@pytest.mark.parametrize("repeats", [1, 3])
+def test_a_count_is_written_out_once(repeats):
+    context = context_of(curves([{"epoch": epoch, "parameters": 65_665.0} for epoch in range(repeats)]))
+    assert context["single_values"] == [("idea", "parameters", "65,665")] and not context["training"]
+
+
+@pytest.mark.parametrize(
+    ("epochs", "expected"),
+    [((1, 2), ["idea"]), ((9, 9), ["idea, file a", "idea, file b"])],
+    ids=["a checkpoint for each epoch", "final results"],
+)
+def test_text_of_its_own_at_each_step_does_not_split_a_curve(epochs, expected):
+    history = [
+        {"epoch": epoch, "file": file, "loss": loss} for epoch, file, loss in zip(epochs, "ab", (2, 1), strict=True)
+    ]
+    assert [curve.name for curve in curves(history)] == expected
 
 
 @pytest.mark.integration

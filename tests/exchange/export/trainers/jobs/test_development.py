@@ -64,6 +64,7 @@ def test_logged_numbers_reach_the_tables_and_a_faulty_file_loses_only_them(proje
     assert [(curve.model, curve.x, curve.y) for curve in curves if curve.quantity == "loss"] == [
         (f"good {seed}", (5, 9), (0.5, 0.25)) for seed in (0, 3)
     ]
+    assert {curve.method for curve in curves} == {"good"}
 
     features = commands(capsys)
     rows = {row["model"]: row for row in table(features("runs", "--csv")[1])}
