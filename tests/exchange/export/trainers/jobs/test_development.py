@@ -60,7 +60,7 @@ def test_logged_numbers_reach_the_tables_and_a_faulty_file_loses_only_them(proje
     models = [OWN | {"label": "good", "seeds": [0, 3]}, OWN | {"label": "bad", "command": OWN["command"] + " bad"}]
     project.run(models=models)
     assert "bad gets no training curves: {out}/metrics.csv line 3: 'loss' is 'oops'" in caplog.text
-    curves = _training_curves(open_run(project.config(models=models)))
+    curves = [*_training_curves(open_run(project.config(models=models)))]
     assert [(curve.model, curve.x, curve.y) for curve in curves if curve.quantity == "loss"] == [
         (f"good {seed}", (5, 9), (0.5, 0.25)) for seed in (0, 3)
     ]
