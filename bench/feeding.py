@@ -1,239 +1,88 @@
-"""The CPU cost of feeding a network: decoding, preprocessing, quantising, compressing and writing, as in a job.
+"""The host's cost per frame of a GPU's jobs, of cubes and of the flow baselines, beside plain scripts.
 
-    python -m bench.feeding [VIDEO] [--rounds 5] [--only clips flow]
-    python -m bench.feeding [VIDEO] [--seconds 0.002] [--threads 1 2]
+    python -m bench.feeding [--rounds 3] [--only STAGE...]
 
-The networks cost nothing, so no result is a GPU throughput. All figures are per frame. Costs are CPU time, including
-the decoder process. The variants run in turn on the same file, and the median of the rounds is reported.
+No GPU runs, so no result is a GPU's throughput. Each stage takes its code path for a GPU, from stored JPEG frames to a
+store, around a network that costs nothing. ONNX files with the real ones' shapes replay the outputs of YOLOX-nano and
+SimplePose, and flow replays fields of DIS. A plain script makes the library calls that the stage cannot avoid.
 
-clips  ten-crop I3D on VIDEO at 320 x 240, in a GPU's batches: the presets `rtfm` (bilinear resizing) and `urdmu`
-       (Lanczos). Before: crops are cut and normalised by NumPy as float32. After: clips are sent as uint8. The host's
-       part is measured with torch's `meta` device, which computes nothing. Copies to pinned memory are not counted on
-       either side.
-flow   VIDEO at 1920 x 1080, with flow computed at 480p. Before: stored at the frame size. After: `stored_size:
-       working`. The network replays fields that RAFT-small computed from the video, so that the bytes are realistic.
+CPU ms    CPU time of all threads
+GIL ms    the part of that during which the GIL is held
+releases  how often the GIL is released; in a job, each release wakes another video's thread
 
-VIDEO defaults to ShanghaiTech's 01_002 in the shared data, which also holds RAFT's weights. Writes
-bench/results/feeding.json.
+Each figure is the lowest of the rounds. Releases hardly depend on the machine or its load, but times do.
 
-With --seconds or --threads, it instead reports how busy a GPU of that speed would be kept by flow of VIDEO, in wall
-time, and writes bench/results/feeding_busy.json.
+Needs Linux, a C compiler and external data (docs/development/testing.md). Writes bench/results/feeding.json.
 """
 
 import argparse
+import json
+import math
 import os
-import resource
+import subprocess
+import sys
 import tempfile
-import time
-from collections.abc import Callable, Sequence
-from contextlib import nullcontext
-from itertools import cycle, islice
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
-from unittest.mock import patch
 
-import av
-import numpy as np
-import psutil
-import torch
+from bench.support.feeding.inputs import Footage, require_data, write_inputs
+from bench.support.feeding.meter import COSTS, build_library
+from bench.support.machine import save
+from features.pipeline.workflow import HUGE_PAGES_ENV
 
-from bench.support.feeding_busy import measure_busy
-from bench.support.machine import restart_with_huge_pages, save, shared
-from features.datasets.base import Video
-from features.extract.clips.networks.base import NetworkBackend, NetworkRecipe
-from features.extract.clips.preprocessing.transforms import resize_image
-from features.extract.clips.preprocessing.view import Resize
-from features.extract.clips.recipe import ClipsRecipe
-from features.extract.feature import Extractor, FeatureRecipe, Machine, Progress, VideoInput
-from features.extract.flow.backend import PairBackend, flow_geometry
-from features.extract.flow.raft_backend import RaftBackend
-from features.extract.flow.recipe import FlowRecipe
-from features.extract.frames.recipe import FramesRecipe
-from features.extract.runtime.devices import BATCH_SIZES, set_num_threads
-from features.extract.runtime.networks import NumpyRunner
-from features.recipe import Context
-from features.store.artifact import ArtifactWriter
-from features.store.store import Store
-from features.video.reading import make_index
-from features.video.sampling import Sampling
-
-CLIP_PRESETS = ("rtfm", "urdmu")
-CLIP_FRAMES, FLOW_FRAMES = 320, 33
-REPLAYED_PAIRS = 3  # spread over the video; each takes RAFT-small a few seconds
-MACHINE = Machine(batch=BATCH_SIZES["cuda"])
-KEY = "0" * 64
-PAIR_SECONDS, THREADS = 0.002, (1, 2)
-
-Variant = tuple[FeatureRecipe, Extractor]
-Results = dict[str, dict[str, float]]
+STAGES = ("flow", "boxes", "boxes-yolox-s", "poses", "poses-rtmpose", "clips", "clips-ten-crops", "cubes", "baselines")
+LARGE_FRAME_STAGES = ("flow-at-480p", "flow-working-size")
+CASES = {
+    Footage("shanghaitech_video_01_002/01_002.avi", 856, 480, first=100, frames=192): STAGES,
+    Footage("shanghaitech_clip/01_0015.mp4", 640, 360, first=0, frames=192): STAGES,
+    Footage("shanghaitech_video_01_002/01_002.avi", 1920, 1080, first=100, frames=33): LARGE_FRAME_STAGES,
+}
 
 
-class ReplayedFlow(PairBackend):
-    """A flow backend with RAFT's padding that returns the given fields in turn."""
-
-    min_side, multiple = RaftBackend.min_side, RaftBackend.multiple
-
-    def __init__(self, recipe: FlowRecipe, fields: np.ndarray) -> None:
-        super().__init__(recipe, MACHINE)
-        self.fields = fields
-
-    def encode(self, frames: np.ndarray) -> Sequence[Any]:
-        """Pass on the uint8 frames, which RAFT converts on its device."""
-        return list(frames)
-
-    def match(self, first: Sequence[Any], second: Sequence[Any]) -> np.ndarray:
-        """Return a new float32 array (n, 2, height, width), like a copy from the device."""
-        return np.stack(list(islice(cycle(self.fields), len(first))))
+def measure(footage: Footage, rounds: int, stages: Sequence[str]) -> dict[str, Any]:
+    """Measure stages in a new process, which has the meter, and huge pages as in a job."""
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name)
+        variables = dict([HUGE_PAGES_ENV], LD_PRELOAD=str(build_library(folder)), OMP_NUM_THREADS="1")
+        write_inputs(footage, folder)
+        command = [sys.executable, "-m", "bench.support.feeding.stages", name, str(rounds), *stages]
+        subprocess.run(command, env=os.environ | variables, cwd=Path(__file__).parents[1], check=True)
+        return {**footage._asdict(), **json.loads((folder / "results.json").read_text(encoding="utf-8"))}
 
 
-def transcode(source: Path, path: Path, width: int, height: int, frames: int) -> VideoInput:
-    """Encode up to `frames` frames of a video as H.264 of this size, and index the result."""
-    with av.open(str(source)) as original, av.open(str(path), "w") as container:
-        stream = container.add_stream("libx264", 25, options={"preset": "veryfast", "bf": "0", "g": "50"})
-        stream.width, stream.height, stream.bit_rate = width, height, width * height * 2
-        for frame in islice(original.decode(video=0), frames):
-            pixels = frame.to_ndarray(width=width, height=height, format="rgb24")
-            container.mux(stream.encode(av.VideoFrame.from_ndarray(pixels, format="rgb24")))
-        container.mux(stream.encode())
-    return VideoInput(Video(path.stem, path, "test"), make_index(path), Sampling(), {}, None)
-
-
-def cpu_seconds() -> float:
-    """Return the CPU time of this process and its children, including a decoder that is still running."""
-    running = sum(sum(child.cpu_times()[:2]) for child in psutil.Process(os.getpid()).children(recursive=True))
-    return float(time.process_time() + sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) + running)
-
-
-def run_variant(recipe: FeatureRecipe, extractor: Extractor, video: VideoInput) -> tuple[float, float]:
-    """Extract a video into a temporary store. Return the CPU milliseconds and the stored bytes, both per frame."""
-    with tempfile.TemporaryDirectory() as folder:
-        store, start = Store(folder, create=True), cpu_seconds()
-        with store.create(recipe.kind, KEY, recipe=recipe, inputs={}) as out:
-            extractor.extract(video, out, lambda frames: None)
-        seconds, path = cpu_seconds() - start, store.find(recipe.kind, KEY)
-        assert path is not None
-        return 1000 * seconds / video.frames, path.stat().st_size / video.frames
-
-
-def medians(variants: Sequence[Variant], video: VideoInput, rounds: int) -> np.ndarray:
-    """Run the variants in turn, and return the median CPU milliseconds and bytes of each, float64 (variants, 2)."""
-    return np.asarray(np.median([[run_variant(*variant, video) for variant in variants] for _ in range(rounds)], 0))
-
-
-def ratio(before: float, after: float) -> dict[str, float]:
-    """Return a row of the results."""
-    return {"before": float(before), "after": float(after), "ratio": float(after / before)}
-
-
-def free_clip_network(device: str, width: int) -> NumpyRunner:
-    """Return a network that receives its input on `device`, and returns zeros."""
-    return NumpyRunner(lambda clips: torch.zeros(len(clips), width), device)
-
-
-def float32_only(network: NumpyRunner) -> Callable[[np.ndarray], np.ndarray]:
-    """Hide that a network accepts packed batches, so that its clips are prepared on the host."""
-    return lambda clips: network(clips)
-
-
-class ResizeOnly(Extractor):
-    """Decodes, resizes and batches frames, and nothing else: the floor of the host's cost for the same bits."""
-
-    def __init__(self, resize: Resize) -> None:
-        self.resize = resize
-
-    def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
-        """Resize every frame, copy it into a batch and discard that."""
-        for block in video.blocks(MACHINE.batch):
-            np.stack([resize_image(frame, self.resize) for frame in block])
-
-
-def measure_preset(preset: str, video: VideoInput, rounds: int) -> Results:
-    """Compare a ten-crop preset's input prepared on the host and on the device."""
-    context = Context("folder", (), {"frames": FramesRecipe()})
-    recipe = ClipsRecipe.resolve({"preset": preset, "weights": "random"}, context)
-    source = recipe.source
-    assert isinstance(source, NetworkRecipe) and source.crops == 10 and source.width
-    meta, cpu = (free_clip_network(device, source.width) for device in ("meta", "cpu"))
-    networks = {"before": float32_only(cpu), "host's part": meta, "with the crops on the CPU": cpu}
-    extractors: dict[str, Extractor] = {
-        name: NetworkBackend(source, MACHINE, {"rgb": network}) for name, network in networks.items()
-    }
-    extractors["floor"] = ResizeOnly(source.view.resize)
-    with patch("torch.autocast", lambda *_, **__: nullcontext()):  # it rejects `meta`, even when disabled
-        run_variant(recipe, extractors["host's part"], video)  # torch imports modules on the first use of a device
-        before, *others = medians([(recipe, extractor) for extractor in extractors.values()], video, rounds)[:, 0]
-    names = list(extractors)[1:]
-    return {f"{preset}: CPU ms, {name}": ratio(before, after) for name, after in zip(names, others, strict=True)}
-
-
-def measure_clips(source: Path, folder: Path, rounds: int) -> Results:
-    """Measure each of `CLIP_PRESETS` on the video at 240p."""
-    video = transcode(source, folder / "240p.mp4", 320, 240, CLIP_FRAMES)
-    return {name: row for preset in CLIP_PRESETS for name, row in measure_preset(preset, video, rounds).items()}
-
-
-def raft_fields(recipe: FlowRecipe, video: VideoInput) -> np.ndarray:
-    """Compute some of a video's flow fields at the padded working size, float32 (n, 2, height, width)."""
-    raft = recipe.load(Machine())
-    size = recipe.seen(video.height, video.width)
-    geometry = flow_geometry(video.height, video.width, size, raft.min_side, raft.multiple)
-    frames = np.concatenate([geometry.frames(block) for block in video.blocks(4)])
-    starts = np.linspace(1, len(frames) - 2, REPLAYED_PAIRS).astype(int)
-    return np.ascontiguousarray(raft.pairs(frames[starts], frames[starts + 1]))
-
-
-def measure_flow(source: Path, folder: Path, rounds: int) -> Results:
-    """Compare flow stored at the frame size and at the working size."""
-    context = Context("folder", (shared("weights", "raft-small.pth").parent,), {"frames": FramesRecipe()})
-    video = transcode(source, folder / "1080p.mp4", 1920, 1080, FLOW_FRAMES)
-    recipes = [
-        FlowRecipe.resolve({"preset": "raft-small", "size": 480, "stored_size": size}, context)
-        for size in ("frame", "working")
+def format_result(result: dict[str, Any]) -> str:
+    """Return the table of one footage."""
+    lines = [
+        f"{result['width']} x {result['height']}, {result['people_per_frame']} people per frame",
+        f"{'per frame':18}" + "".join(f"{cost:>10}{'plain':>8}" for cost in COSTS) + "  CPU / plain",
     ]
-    fields = raft_fields(recipes[0], video)
-    cost, size = medians([(recipe, ReplayedFlow(recipe, fields)) for recipe in recipes], video, rounds).T
-    return {"flow: CPU ms": ratio(*cost), "flow: stored bytes": ratio(*size)}
-
-
-MEASUREMENTS = {"clips": measure_clips, "flow": measure_flow}
-
-
-def report_busy(source: Path, cores: Sequence[int], seconds: float) -> None:
-    """Measure each number of cores with one video at a time and with one per core, then print and save."""
-    rows = [measure_busy(source, count, at_once, seconds) for count in cores for at_once in sorted({1, count})]
-    for row in rows:
-        print(
-            f"{row['threads']} cores, {row['videos_at_once']} videos at once: "
-            f"{row['pairs_per_second']:.0f} pairs/s, the GPU is busy {row['busy']:.0%}"
-        )
-    save("feeding_busy", {"seconds_per_pair": seconds, "found": rows})
+    for stage, sides in result["stages"].items():
+        ours = sides["ours"]
+        plain = sides.get("plain", dict.fromkeys(COSTS, math.nan))
+        cells = "".join(f"{ours[cost]:10.2f}{plain[cost]:8.2f}" for cost in COSTS)
+        lines.append(f"{stage:18}{cells}{ours['CPU ms'] / plain['CPU ms']:13.2f}".replace("nan", "  -"))
+    return "\n".join(lines)
 
 
 def main() -> None:
     """Measure, print and save."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("video", type=Path, nargs="?", help="the video to transcode")
-    parser.add_argument("--rounds", type=int, default=5, help="runs of each variant")
-    parser.add_argument("--only", nargs="+", choices=MEASUREMENTS, help="run only these, and do not save the results")
-    parser.add_argument("--seconds", type=float, help=f"assumed GPU time per frame pair (default: {PAIR_SECONDS})")
-    parser.add_argument("--threads", type=int, nargs="+", help="numbers of cores that feed the GPU (default: 1 2)")
+    parser.add_argument("--rounds", type=int, default=3, help="runs of each stage and its plain script")
+    parser.add_argument(
+        "--only", nargs="+", choices=STAGES + LARGE_FRAME_STAGES, help="run only these, and do not save the results"
+    )
     args = parser.parse_args()
-    source = args.video or shared("data", "shanghaitech_video_01_002", "01_002.avi")
-    if not source.is_file():
-        parser.error(f"{source} does not exist; pass a video file")
-    restart_with_huge_pages()
-    set_num_threads(1)
-    if args.seconds is not None or args.threads:
-        report_busy(source, args.threads or THREADS, PAIR_SECONDS if args.seconds is None else args.seconds)
-        return
-    results: Results = {}
-    with tempfile.TemporaryDirectory() as folder:
-        for name in args.only or MEASUREMENTS:
-            results |= MEASUREMENTS[name](source, Path(folder), args.rounds)
-    for name, row in results.items():
-        print(f"{name:44} before {row['before']:10,.2f}  after {row['after']:10,.2f}  ratio {row['ratio']:.2f}")
+    for footage in CASES:
+        require_data(footage)
+
+    results = []
+    for footage, stages in CASES.items():
+        if chosen := [stage for stage in stages if not args.only or stage in args.only]:
+            results.append(measure(footage, args.rounds, chosen))
+            print(format_result(results[-1]), flush=True)
     if not args.only:
-        save("feeding", {"video": source.name, "rounds": args.rounds, "results": results})
+        save("feeding", {"rounds": args.rounds, "results": results})
 
 
 if __name__ == "__main__":

@@ -1,12 +1,10 @@
-"""How well one video feeds a GPU: `python -m bench.throughput [--only CASE...]`.
+"""The host's time and memory in whole extraction jobs: `python -m bench.throughput [--only CASE...]`.
 
-No GPU runs. Real extraction jobs with four threads call a mock, which sleeps longer than the host needs per frame and
-replays the outputs of RAFT-small or YOLOX-nano. Linux only. `idle` and `wall` need an idle machine, so each case
-records the load.
+No GPU runs. Real extraction jobs with four threads call a mock, which replays the outputs of RAFT-small or YOLOX-nano.
+Linux only. `wall` needs an idle machine, so each case records the load.
 
-idle            the fraction of the job's CPU time, without its decoder processes, during which the mock had no work
-wall idle       the fraction of the job's elapsed time during which the mock had no work
-wall ms         elapsed time per frame, which includes the mock's
+wall ms         elapsed time per frame
+wall idle       the fraction of the job's elapsed time during which a user's own function, which sleeps, had no work
 peak MB         resident memory of the job and its decoders, without a network or a CUDA context
 job / decoding  CPU time of a job with one thread and a free network, relative to PyAV's decoding; the median of five
 
@@ -19,6 +17,7 @@ import os
 import tempfile
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import suppress
+from itertools import islice
 from pathlib import Path
 from typing import Any
 
@@ -26,7 +25,6 @@ import av
 import psutil
 
 from bench.commands import PROJECT, python_cpu_seconds
-from bench.feeding import transcode
 from bench.support.machine import RESULTS, _processor, restart_with_huge_pages, save, shared
 from bench.support.scale_chain import FEATURES, record
 from features.video.decoder import stop_idle_decoders
@@ -39,28 +37,33 @@ SOURCES = {
 FULL_HD_FRAMES = 64
 FLOW = {"flow": {"preset": "raft-small", "size": 480}}
 PEOPLE = {name: FEATURES[name] for name in ("boxes", "poses")}
-# The replayed people score below the default, which leaves the pose network without work.
-POSES = {"poses": FEATURES["poses"] | {"min_score": 0.2}}
-JPEG, FREE = {"frames": "jpeg"}, dict.fromkeys(PEOPLE, 0)
 
 
-def jobs(video: str, chosen: dict[str, Any], seconds: dict[str, Any], segment: int = 0) -> tuple[str, dict[str, Any]]:
-    return "jobs", {"video": video, "chosen": chosen, "seconds": seconds, "segment": segment}
+def jobs(video: str, chosen: dict[str, Any], segment: int) -> tuple[str, dict[str, Any]]:
+    return "jobs", {"video": video, "chosen": chosen, "segment": segment}
 
 
 # Case -> a function of `throughput_cases`, and its arguments.
 CASES = {
-    "flow-480p": jobs("480p-x2.mp4", JPEG | FLOW, {"flow": 0.06}),
-    "flow-1080p": jobs("1080p-x3.mp4", FLOW, {"flow": 0.3}),
-    "people-480p": jobs("480p-x2.mp4", JPEG | PEOPLE | POSES, {"boxes": 0.03, "poses": 0.01}, segment=128),
     "own-clips-480p": ("own_clips", {"video": "480p.mp4", "copies": 8, "seconds": 0.1, "options": {"resize": 224}}),
-    "join-480p": jobs("480p.mp4", FLOW, {"flow": 0}, segment=128),
-    "memory-1080p": jobs("1080p-x3.mp4", PEOPLE, FREE, segment=48),
-    "memory-1080p-x10": jobs("1080p-x30.mp4", PEOPLE, FREE, segment=240),
+    "join-480p": jobs("480p.mp4", FLOW, segment=128),
+    "memory-1080p": jobs("1080p-x3.mp4", PEOPLE, segment=48),
+    "memory-1080p-x10": jobs("1080p-x30.mp4", PEOPLE, segment=240),
     **{f"vadclip-{size}": ("vadclip", {"video": f"{size}.mp4"}) for size in ("240p", "240p-x10", "480p", "1080p")},
     "jpeg-240p": ("jpeg_windows", {"video": "ped2.mkv"}),
     "lad-1080p": ("lad_input", {"video": "1080p.mp4"}),
 }
+
+
+def transcode(source: Path, path: Path, width: int, height: int, frames: int) -> None:
+    """Encode up to `frames` frames of a video as H.264 of this size."""
+    with av.open(str(source)) as original, av.open(str(path), "w") as container:
+        stream = container.add_stream("libx264", 25, options={"preset": "veryfast", "bf": "0", "g": "50"})
+        stream.width, stream.height, stream.bit_rate = width, height, width * height * 2
+        for frame in islice(original.decode(video=0), frames):
+            pixels = frame.to_ndarray(width=width, height=height, format="rgb24")
+            container.mux(stream.encode(av.VideoFrame.from_ndarray(pixels, format="rgb24")))
+        container.mux(stream.encode())
 
 
 def repeat_video(path: Path, times: int) -> None:
@@ -84,7 +87,7 @@ def write_inputs(sources: dict[str, Path], folder: Path) -> None:
     record(folder / "480p.mp4", folder)
     transcode(folder / "480p.mp4", folder / "1080p.mp4", 1920, 1080, FULL_HD_FRAMES)
     stop_idle_decoders()
-    for name, times in (("240p.mp4", 10), ("480p.mp4", 2), ("1080p.mp4", 3), ("1080p.mp4", 30)):
+    for name, times in (("240p.mp4", 10), ("1080p.mp4", 3), ("1080p.mp4", 30)):
         repeat_video(folder / name, times)
 
 

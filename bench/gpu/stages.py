@@ -12,13 +12,13 @@ from typing import Any
 import numpy as np
 import psutil
 
-from bench.feeding import cpu_seconds
 from bench.gpu.inputs import Footage, footage
 from bench.gpu.job import StandingJob, chain_features, new_config, requested_cores, store_boxes
 from bench.gpu.onnx_files import JOINTS
 from bench.gpu.plain_scripts import SCRIPTS, Loader, OnnxScript, write_frame_by_frame
 from bench.gpu.settings import Case, Row, Settings
 from bench.gpu.timing import errors, peak_memory, release_memory
+from bench.support.machine import cpu_seconds
 from features.config.resolve import resolve
 from features.store.store import Store
 

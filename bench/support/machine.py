@@ -6,11 +6,15 @@
 import json
 import os
 import platform
+import resource
 import sys
+import time
 from collections.abc import Iterable
 from importlib.metadata import PackageNotFoundError, version
 from pathlib import Path
 from typing import Any
+
+import psutil
 
 from features.pipeline.workflow import HUGE_PAGES_ENV
 from features.utils.process.system import usable_cores
@@ -48,6 +52,12 @@ def restart_with_huge_pages() -> None:
     name, value = HUGE_PAGES_ENV
     if name not in os.environ:
         os.execve(sys.executable, [sys.executable, *sys.orig_argv[1:]], {**os.environ, name: value})
+
+
+def cpu_seconds() -> float:
+    """Return the CPU time of this process and its children, including a decoder that is still running."""
+    running = sum(sum(child.cpu_times()[:2]) for child in psutil.Process(os.getpid()).children(recursive=True))
+    return float(time.process_time() + sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) + running)
 
 
 def save(name: str, result: dict[str, Any]) -> Path:

@@ -120,10 +120,13 @@ def load_mock(recipe: Any, recorded: dict[str, np.ndarray]) -> Any:
     if recipe.kind == "flow":
         return ReplayedRaft(recipe, recorded["flow"])
     if recipe.kind == "clips":
-        from bench.feeding import free_clip_network
-        from features.extract.clips.networks.base import NetworkBackend
+        import torch
 
-        return NetworkBackend(recipe.source, MACHINE, {"rgb": free_clip_network("meta", recipe.source.width)})
+        from features.extract.clips.networks.base import NetworkBackend
+        from features.extract.runtime.networks import NumpyRunner
+
+        network = NumpyRunner(lambda clips: torch.zeros(len(clips), recipe.source.width), "meta")
+        return NetworkBackend(recipe.source, MACHINE, {"rgb": network})
     numbers = count(-1)  # the first call is a test
     simcc = [np.random.default_rng(0).random((64, 17, 2 * side), np.float32) for side in (192, 256)]
     sessions = {
@@ -136,7 +139,7 @@ def load_mock(recipe: Any, recorded: dict[str, np.ndarray]) -> Any:
 
 def extract_all(folder: Path) -> dict[str, dict[str, Any]]:
     """Compute each feature into an empty store. Return its CPU ms and bytes per frame."""
-    from bench.feeding import cpu_seconds
+    from bench.support.machine import cpu_seconds
 
     results, recorded = {}, dict(np.load(folder / "outputs.npz"))
     with tempfile.TemporaryDirectory(dir=folder) as scratch:

@@ -51,24 +51,23 @@ def embed(clips, device):
 class MockGpu:
     """Serves one call at a time, and sleeps for `seconds` per image.
 
-    busy    seconds that it has slept
-    hidden  CPU seconds that other threads have spent meanwhile
-    own     CPU seconds of making up the outputs, which are not the host's work
+    busy  seconds that it has slept
+    own   CPU seconds of making up the outputs, which are not the host's work
     """
 
     def __init__(self, seconds: float = 0.0) -> None:
-        self.seconds, self.hidden, self.own, self._lock = seconds, 0.0, 0.0, Lock()
+        self.seconds = seconds
+        self._lock = Lock()
+        self.own = 0.0
         self.busy = 0.0
 
     def run(self, images: int, outputs: Callable[[], Any]) -> Any:
         with self._lock:
-            process, thread = time.process_time(), time.thread_time()
+            thread = time.thread_time()
             time.sleep(self.seconds * images)
             self.busy += self.seconds * images
             result = outputs()
-            own = time.thread_time() - thread
-            self.hidden += time.process_time() - process - own
-            self.own += own
+            self.own += time.thread_time() - thread
         return result
 
 
@@ -115,25 +114,23 @@ def decoder_seconds() -> float:
     return sum(sum(child.cpu_times()[:2]) for child in psutil.Process().children())
 
 
-def run_job(job: Job, gpu: MockGpu) -> Result:
+def run_job(job: Job) -> Result:
     """Run the extraction job of one video. Times are per frame."""
+    gpu = MockGpu()
     with patch.object(extract_video, "configure_machine", lambda *_: GPU):
         batch = ExtractionJob(job, job.rule)
     vars(batch.work)["extractor"] = load_mock(batch.work.recipe, gpu)
-    gpu.hidden = gpu.own = 0.0  # loading has called the network
+    gpu.own = 0.0  # loading has called the network
     decoders, process, start = decoder_seconds(), time.process_time(), time.perf_counter()
     process_videos(["video"], batch.work_on, batch.reject, batch.workers)
     elapsed, host = time.perf_counter() - start, time.process_time() - process - gpu.own
     to_ms = 1000 / int(batch.run.videos.frames[0])
     cpu = host + decoder_seconds() - decoders
-    result: Result = {"wall ms": to_ms * elapsed, "CPU ms": to_ms * cpu}
-    if gpu.seconds and gpu.own:
-        result["idle"] = 1 - gpu.hidden / host
-    return result
+    return {"wall ms": to_ms * elapsed, "CPU ms": to_ms * cpu}
 
 
-def jobs(video: str, chosen: Result, seconds: dict[str, float], threads: int = 4, segment: int = 0) -> Result:
-    """Compute the `chosen` features into an empty store, and measure those whose network has `seconds` per image.
+def jobs(video: str, chosen: Result, threads: int = 4, segment: int = 0) -> Result:
+    """Compute the `chosen` features into an empty store, and measure each.
 
     With a `segment` length, one job computes their segments, and another joins them.
     """
@@ -147,13 +144,10 @@ def jobs(video: str, chosen: Result, seconds: dict[str, float], threads: int = 4
             step(Job(plan, rule, plan.batches[rule][0].id, 1))
         for rule in plan.stages.features:
             (batch,) = plan.batches[rule]
-            if rule not in seconds:
-                run_job(Job(plan, rule, batch.id, 1), MockGpu())
-                continue
             cut = config.model_copy(update={"segment_frames": segment})
             for label, part in ({rule: (0, 1), f"joining {rule}": None} if segment else {rule: None}).items():
                 own = replace(plan, config=cut, batches={**plan.batches, rule: [replace(batch, part=part)]})
-                measured = run_job(Job(own, rule, batch.id, threads), MockGpu(seconds[rule]))
+                measured = run_job(Job(own, rule, batch.id, threads))
                 results |= {f"{label}, {name}": value for name, value in measured.items()}
     return results
 
@@ -203,7 +197,7 @@ def vadclip(video: str) -> Result:
     """Compare the CPU time of a job around a free network with that of plain decoding."""
     ratios = []
     for _ in range(ROUNDS):
-        job = jobs(video, {"clips": {"preset": "vadclip", "weights": "random"}}, {"clips": 0}, threads=1)
+        job = jobs(video, {"clips": {"preset": "vadclip", "weights": "random"}}, threads=1)
         ratios.append(job["clips, CPU ms"] / decoding_ms(video))
     return {"job / decoding": median(ratios)}
 

@@ -28,6 +28,7 @@ COMMANDS = [
     *("xclip", "smolvlm", "lbrspr_released", "summary lbrspr-no-flow", "peers", "throughput", "frame_prediction"),
     *("false_alarms shanghaitech", "false_alarms avenue", "quiet_cameras", "large_store", "tvl1"),
     "lbrspr_branches ped2",
+    "feeding",
     "import_boxes",
     "leads",
     *("unusual ped2", "unusual shanghaitech", "unusual skeletons", "unusual plaza", "unusual plaza --no-networks"),
