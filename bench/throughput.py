@@ -59,7 +59,8 @@ def transcode(source: Path, path: Path, width: int, height: int, frames: int) ->
     """Encode up to `frames` frames of a video as H.264 of this size."""
     with av.open(str(source)) as original, av.open(str(path), "w") as container:
         stream = container.add_stream("libx264", 25, options={"preset": "veryfast", "bf": "0", "g": "50"})
-        stream.width, stream.height, stream.bit_rate = width, height, width * height * 2
+        stream.cctx.width, stream.cctx.height = width, height
+        stream.cctx.bit_rate = width * height * 2
         for frame in islice(original.decode(video=0), frames):
             pixels = frame.to_ndarray(width=width, height=height, format="rgb24")
             container.mux(stream.encode(av.VideoFrame.from_ndarray(pixels, format="rgb24")))

@@ -76,7 +76,7 @@ def _write_video(footage: Footage, path: Path) -> list[np.ndarray]:
     """Encode the footage as H.264, and return its RGB frames."""
     with av.open(str(shared("data", footage.source))) as source, av.open(str(path), "w") as target:
         stream = target.add_stream("libx264", 25, {"crf": "21", "preset": "veryfast", "threads": "1"})
-        stream.width, stream.height = footage.width, footage.height
+        stream.cctx.width, stream.cctx.height = footage.width, footage.height
         for number, original in enumerate(
             islice(source.decode(video=0), footage.first, footage.first + footage.frames)
         ):
