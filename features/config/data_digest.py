@@ -31,11 +31,11 @@ def _settings_digest(config: Config) -> str:
 
 
 def _digest_of(settings: Mapping[str, Any]) -> str:
-    texts = sorted((name, _canonical(value)) for name, value in settings.items() if value is not None)
+    texts = sorted((name, canonical_text(value)) for name, value in settings.items() if value is not None)
     return digest("data", ascii(texts))[:_DIGITS]
 
 
-def _canonical(value: Any) -> str:
+def canonical_text(value: Any) -> str:
     """Give all spellings of a path one form. Inside the project it is relative, and thus equal to a plain word."""
     if not isinstance(value, str | Path) or "\0" in str(value):
         return str(value)

@@ -264,7 +264,8 @@ def _config_of(args: argparse.Namespace, run: Manifest) -> Config:
 
 def _is_of_other_data(args: argparse.Namespace, file: Path, config: Config, run: Manifest) -> bool:
     """Return whether a run's generated config has since been written for a run on other videos or labels."""
-    states_data = data_overrides(configs.parse_overrides(args.config))
+    overrides = data_overrides(configs.parse_overrides(args.config))
+    states_data = any(not word.startswith("weights=") for word in overrides)
     if states_data or not run.data_digest or not is_generated_config(file):
         return False
     has_other_options = dataset_options(config.asked) != dataset_options(run.asked)

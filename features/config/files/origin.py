@@ -2,11 +2,12 @@
 
 import hashlib
 import json
+import math
 import re
-from collections.abc import Container
+from collections.abc import Container, Mapping
 from itertools import takewhile
 from pathlib import Path
-from typing import Literal
+from typing import Any, Literal
 
 from features.store.lookup.naming import config_name
 from features.store.runs.names import GENERATED_SUFFIX
@@ -21,6 +22,8 @@ _GENERATED_NAME = re.compile(rf"(config|config-limit|{TRIAL_STEM})({GENERATED_SU
 ORIGIN_PREFIX = "# Generated from: "
 # Followed by yes or no. `run VIDEOS --config clips=i3d` is named after the default file, but does not read it.
 FILE_READ_PREFIX = "# That file was read: "
+# Followed by that file's keys, as YAML in a JSON string. The file may be edited before this one runs.
+FILE_VALUES_PREFIX = "# Before the overrides, it had: "
 CHECKSUM_PREFIX = "# Checksum: "
 
 
@@ -104,6 +107,27 @@ def origin_comments(origin: str, was_read: str) -> str:
     if not origin:
         return ""
     return f"{ORIGIN_PREFIX}{json.dumps(origin)}\n" + (f"{FILE_READ_PREFIX}{was_read}\n" if was_read else "")
+
+
+def read_origin_values(file: Path) -> dict[str, Any] | None:
+    """Return the keys that the file in a generated config's origin had; None if no file was read."""
+    import yaml  # readers of a store should not wait for it
+
+    try:
+        values = yaml.safe_load(str(json.loads(_read_comment(file, FILE_VALUES_PREFIX))))
+    except ValueError, yaml.YAMLError:
+        return None
+    return values if isinstance(values, dict) else None
+
+
+def values_comment(values: Mapping[str, Any] | None) -> str:
+    """Return the line that `read_origin_values` reads."""
+    import yaml
+
+    if values is None:
+        return ""
+    text = yaml.safe_dump(dict(values), default_flow_style=True, sort_keys=False, width=math.inf)
+    return f"{FILE_VALUES_PREFIX}{json.dumps(text.strip())}\n"
 
 
 def _read_comment(file: Path, prefix: str) -> str:

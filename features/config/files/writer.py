@@ -15,6 +15,8 @@ from features.config.files.origin import (
     header_of_copy,
     origin_comments,
     read_origin,
+    read_origin_values,
+    values_comment,
     was_origin_read,
 )
 from features.config.schema import expand_paths
@@ -33,11 +35,17 @@ GENERATED_HEADER = f"""\
 """
 
 
-def write_config(file: Path, values: Mapping[str, Any], origin: str | None = None, origin_read: str = "") -> None:
+def write_config(
+    file: Path,
+    values: Mapping[str, Any],
+    origin: str | None = None,
+    origin_read: str = "",
+    origin_values: Mapping[str, Any] | None = None,
+) -> None:
     """Write a config file with a usage header. Its paths are literal, so any `$` in them is escaped.
 
     `origin` names the config and overrides that the values come from. None keeps that of the existing file.
-    `origin_read` says whether that config was read: "yes", "no", or "" if unknown.
+    `origin_read` says whether that config was read: "yes", "no", or "" if unknown. `origin_values` are its keys.
     """
     # Flow style puts each row of numbers in a mark on one line.
     style: dict[str, Any] = {"default_flow_style": None, "width": 120, "sort_keys": False, "allow_unicode": True}
@@ -51,11 +59,12 @@ def write_config(file: Path, values: Mapping[str, Any], origin: str | None = Non
             return
         origin = read_origin(file)
         origin_read = was_origin_read(file)
+        origin_values = read_origin_values(file)
 
     header = GENERATED_HEADER.format(
         file=quote_shell(os.path.relpath(file)), local=snakemake_command(), cluster=snakemake_command("slurm")
     )
-    header += origin_comments(origin, origin_read)
+    header += origin_comments(origin, origin_read) + values_comment(origin_values)
     write_text(file, header + checksum_comment(header + text) + text)
 
 

@@ -5,7 +5,6 @@ import re
 import subprocess
 import sys
 import tempfile
-import time
 from collections import defaultdict
 from collections.abc import Generator, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
@@ -116,7 +115,6 @@ def _run_python(
     """Run `python ARGUMENTS`, yield the progress of the plan in `folder`, and return the exit status."""
     # -P keeps the working directory off the import path, where a user's own features.py would hide this package.
     command = [sys.executable, "-P", *arguments]
-    started = time.time()
     with (folder / LOG_NAME).open("wb") as log:
         process = subprocess.Popen(
             command, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT, env=environment
@@ -128,7 +126,7 @@ def _run_python(
             with suppress(subprocess.TimeoutExpired):
                 process.wait(POLL_SECONDS)
             if plan is None and (plan := _plan_in(folder)):
-                lease.enter_context(plan.announced(started))  # `direct` forks, so it has no thread to renew one
+                lease.enter_context(plan.announced())  # `direct` forks, so it has no thread to renew one
             if plan and plan.dataset == "plaza":
                 warnings.expect_random_weights()
             warnings.print_new()

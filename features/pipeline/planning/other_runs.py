@@ -1,36 +1,55 @@
 """What a run does about the project's other runs: a trial leaves their manifests alone, and none overrules it."""
 
 import logging
+import math
 import time
 from dataclasses import replace
 from pathlib import Path
 
+from features.config.before_overrides import OriginalConfig
 from features.config.files.origin import find_generated_file, read_origin, was_origin_read
 from features.config.schema import Config
 from features.errors import StoreError
+from features.pipeline.planning.config_file import compute_file_digests, read_original_config
 from features.pipeline.planning.moved_folders import runs_on_lost_folders
-from features.pipeline.state.manifest import build_manifest, runs_of_same_file, stored_manifest
+from features.pipeline.state.manifest import build_manifest, last_planned, runs_of_same_file, stored_manifest
 from features.pipeline.state.run import Run
 from features.store.lookup.listings import find_listings
 from features.store.manifest import Manifest, is_pin, project_of
 from features.store.runs import trials
 from features.store.runs.identity import RunName, parse_name, with_dataset_options
 from features.store.runs.moves import has_replaced
+from features.store.runs.names import weights_override
 from features.store.runs.times import record_run_time, run_time
 from features.store.runs.versions import candidate_files
 from features.utils.files.local_paths import relative_if_inside
 
 
 def with_manifest_name(run: Run) -> Run:
-    """Name a run, and record the runs on moved folders that it replaces, beside those that it has replaced before."""
-    run = _without_idle_overrides(name_run(run))
+    """Give a run its name, its time and its file's digests, and record the runs on moved folders that it replaces."""
+    run = name_run(run)
+    original = read_original_config(run)
+    run = _without_idle_overrides(_without_idle_weights(run, original))
     former = stored_manifest(run)
     replaces = dict(former.replaces) if former else {}
     for manifest in runs_on_lost_folders(run):
         if manifest.name != run.manifest_name:  # that is an earlier version anyway
             for name in filter(None, (manifest.name, manifest.former_id)):
                 replaces[name] = max(replaces.get(name, 0.0), run_time(manifest))
-    return replace(run, replaces=replaces)
+
+    # The stored version may be from a machine whose clock is ahead.
+    after_former = math.nextafter(last_planned(run.store, former), math.inf) if former else 0.0
+    planned = max(time.time(), after_former)
+    return replace(run, replaces=replaces, planned=planned, file_digests=compute_file_digests(run, original))
+
+
+def _without_idle_weights(run: Run, original: OriginalConfig) -> Run:
+    """Leave `weights` out of a run's name if it changes no key."""
+    name = run.identity
+    override = weights_override(run.config.weights)
+    if override in name.data and original.gives_same_weights():
+        return replace(run, origin=name._replace(data=name.data - {override}))
+    return run
 
 
 def _without_idle_overrides(run: Run) -> Run:
@@ -72,14 +91,14 @@ def record_unchanged_run(run: Run) -> None:
     A copy of the store lacks the project's record. So the manifest gets the time too, if another would overrule it.
     """
     own_name = run.manifest_name
-    record_run_time(run.config.store[0], own_name)
+    record_run_time(run.config.store[0], own_name, run.planned)
     names = (name for name in run.store.manifest_names() if project_of(name) == project_of(own_name))
     stored = run.manifests.read_all(run.store, (name for name in candidate_files(names) if not is_pin(name)))
     others = [each for each in stored if run.called in each.datasets and each.name != own_name]
     manifest = stored_manifest(run) if others else None
     try:
         if manifest and _is_overruled(manifest, others, run.called):
-            run.store.write_manifest(own_name, replace(manifest, time=time.time()))
+            run.store.write_manifest(own_name, replace(manifest, time=run.planned))
     except StoreError as error:
         logging.getLogger("features").warning("a copy of the store will not take this run for the latest: %s", error)
 

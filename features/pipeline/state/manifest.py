@@ -18,7 +18,7 @@ from features.store.lookup.manifest_cache import read_current
 from features.store.manifest import Manifest, new_manifest, project_id, project_of
 from features.store.retention.kept import keep_if_superseded
 from features.store.runs.identity import parse_name
-from features.store.runs.times import latest_first
+from features.store.runs.times import RecordedTimes, latest_first, run_time
 from features.store.store import Store
 from features.utils.files.local_paths import relative_if_inside
 
@@ -36,7 +36,7 @@ def write_manifest(run: Run, evaluation: str, facts: str | None = None) -> None:
         manifest = replace(manifest, facts=previous.facts, facts_digest=previous.facts_digest)
     else:
         manifest = replace(manifest, facts={run.called: "{}"}, facts_digest="")
-    if previous and (apart := set_apart_from_sample(previous, run)):
+    if previous and not _is_later(run.store, previous, manifest) and (apart := set_apart_from_sample(previous, run)):
         replace_manifest(run.store, read_current(run.store, apart.name), apart)
         previous = None
     replace_manifest(run.store, previous, manifest)
@@ -46,11 +46,42 @@ def replace_manifest(store: Store, former: Manifest | None, manifest: Manifest) 
     """Replace a config's manifest.
 
     If the config changed since the last run, the previous manifest is kept under another name, so that its artifacts
-    stay protected and can still be opened by recipe.
+    stay protected and can still be opened by recipe. If the previous one is of a later plan, as when two runs overlap,
+    it stays current, and the new one is kept in that way.
     """
+    if former and _is_later(store, former, manifest):
+        _add_earlier_version(store, former, manifest)
+        return
+
     if former:
         keep_if_superseded(store, former, manifest)
     store.write_manifest(manifest.name, manifest)
+
+
+def last_planned(store: Store, manifest: Manifest) -> float:
+    """Return when a stored run was last planned, even if that plan had nothing to do."""
+    return run_time(RecordedTimes(store.path).add_to(manifest, manifest.name))
+
+
+def _is_later(store: Store, stored: Manifest, manifest: Manifest) -> bool:
+    return last_planned(store, stored) > manifest.time
+
+
+def _add_earlier_version(store: Store, later: Manifest, manifest: Manifest) -> None:
+    """Store the manifest of a run that a later plan has overtaken."""
+    completed = replace(later, named={**later.named, "evaluation": manifest.named.get("evaluation", {})})
+    lacks_evaluation = not later.named.get("evaluation") and completed.named != later.named
+    if lacks_evaluation and _has_same_results(completed, manifest):
+        # The later run may have been cancelled, since this one does its work.
+        store.write_manifest(later.name, completed)
+    else:
+        keep_if_superseded(store, manifest, later)
+
+
+def _has_same_results(first: Manifest, second: Manifest) -> bool:
+    return all(
+        getattr(first, name) == getattr(second, name) for name in ("recipes", "datasets", "named", "facts_digest")
+    )
 
 
 def build_manifest(run: Run, evaluation: str) -> Manifest:
@@ -70,6 +101,8 @@ def build_manifest(run: Run, evaluation: str) -> Manifest:
     folder = run.config.find_root()
     return replace(
         manifest,
+        time=run.planned,
+        file_digests=run.file_digests,
         asked=run.config.asked,
         facts_digest=run.metadata_digest,
         config=run.identity.file,
@@ -157,6 +190,7 @@ def is_manifest_current(former: Manifest | None, now: Manifest) -> bool:
         and former.facts_digest == now.facts_digest
         and (former.data_digest, former.replaces) == (now.data_digest, now.replaces)
         and former.clock == now.clock
+        and _has_current_digests(former, now)
         and former.generated in ("", now.generated)
         and former.frozen.keys() == now.frozen.keys()
         and (
@@ -164,6 +198,19 @@ def is_manifest_current(former: Manifest | None, now: Manifest) -> bool:
             == (now.datasets, now.features, now.named, now.place, now.recipes, now.asked)
         )
     )
+
+
+def _has_current_digests(former: Manifest, now: Manifest) -> bool:
+    """A dry run may have none. A manifest without any stays as it is, until that would make its rows outdated."""
+    stored, current = former.file_digests, now.file_digests
+    if current is None:
+        return True
+    if stored is None:
+        return not current.follows_edit
+    return (stored.models, stored.code) == (
+        current.models,
+        current.code,
+    ) and stored.follows_edit >= current.follows_edit
 
 
 def check_name_available(run: Run, former: Manifest | None) -> None:

@@ -16,7 +16,7 @@ _RUN_LEASE = re.compile(r"run\.(.+)\.([0-9]+)")
 
 
 class ActiveRun(NamedTuple):
-    """The name of a run's manifest, and a Unix time before its survey writes that."""
+    """The name of a run's manifest, and a Unix time just before the one that its survey gives that."""
 
     manifest: str
     started: float
@@ -29,7 +29,8 @@ def announce_run(store: Path, manifest: str, started: float) -> Iterator[None]:
 
     with ExitStack() as stack:
         with suppress(StoreError, OSError):  # the jobs report a store that is not writable, if they need to write
-            stack.enter_context(acquire_lease(store, f"run.{manifest}.{int(started * 1e6)}"))
+            # A microsecond earlier, so that rounding cannot make it later than the manifest's time.
+            stack.enter_context(acquire_lease(store, f"run.{manifest}.{int(started * 1e6) - 1}"))
             _delete_abandoned(store)
         yield
 

@@ -122,7 +122,7 @@ class References:
         return self.with_role(Role.CURRENT, Role.SUPERSEDED) - self.runs.keys() - lenders
 
     def expired_trials(self, grace: float) -> set[str]:
-        """Select all versions of the current folder's trials that last ran over `grace` seconds ago, unless pinned."""
+        """Select all versions of the unpinned trials of this folder's files that are idle for `grace` seconds."""
         own = self.own()
         runs = {name: run for name, run in self.runs.items() if name in own}
         related = RelatedRuns(latest_first(runs.values()))
@@ -130,7 +130,7 @@ class References:
         expired = {
             name
             for name, run in runs.items()
-            if related.is_trial(run) and not run.identity.is_import and time.time() - run_time(run) > grace
+            if related.is_trial(run) and _varies_a_file(run) and time.time() - run_time(run) > grace
         }
         versions = (run.manifests for run in group_by_run(own) if run.manifests & expired)
         return {name for names in versions for name in names if own[name].name not in pinned}
@@ -209,6 +209,17 @@ class References:
         listed = self.keys(released)
         if_unlisted = max([grace, *(time.time() - run.started + CLOCK_MARGIN for run in self._runs)])
         return [each for each in artifacts if _is_old(each.path, grace if each.key in listed else if_unlisted)]
+
+
+def _varies_a_file(run: Manifest) -> bool:
+    """Return whether a run's overrides change a config file. An import adds to one, and other runs have read none."""
+    if run.videos or run.identity.is_import:
+        return False
+    if run.file_digests:
+        return bool(run.file_digests.models)
+    # Earlier versions did not record it, and named a run without a file after the default or a generated one.
+    file = Path(run.identity.file)
+    return file.is_file() and file.parts[0] != "work"
 
 
 def _config_on_data(run: Manifest) -> Hashable:

@@ -20,6 +20,7 @@ from features.store.runs import trials
 from features.store.runs.identity import parse_name
 from features.store.runs.moves import without_replaced
 from features.store.runs.names import selecting_options
+from features.store.runs.outdated import LatestFiles
 from features.store.runs.precedence import deciding_runs
 from features.store.runs.times import latest_first
 from features.store.runs.upgrade import is_old_file
@@ -141,6 +142,11 @@ class RunSelection:
         """All runs, to tell which of them are trials."""
         return trials.RelatedRuns(self._standing)
 
+    @cached_property
+    def latest_files(self) -> LatestFiles:
+        """The config files as they last ran, to tell which results are outdated."""
+        return LatestFiles(self._standing)
+
     def take_results_from(self, roots: list[Manifest]) -> None:
         """Read only the artifacts of these manifests. All that were selected still decide the videos and labels."""
         self.listing_runs = list(self.listing_runs)
@@ -157,14 +163,6 @@ class RunSelection:
     def versions(self) -> list[Manifest]:
         """The current, earlier and pinned versions of all runs, newest first."""
         return latest_first(map(_without_holder, self.read_files(filter(_gives_names, self._project_files)).values()))
-
-    @cached_property
-    def versions_by_name(self) -> dict[str, list[Manifest]]:
-        """The `versions` of each run, by its `Manifest.name`."""
-        grouped: dict[str, list[Manifest]] = {}
-        for version in self.versions:
-            grouped.setdefault(version.name, []).append(version)
-        return grouped
 
     @cached_property
     def earlier(self) -> list[Manifest]:

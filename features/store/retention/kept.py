@@ -65,7 +65,8 @@ def write_reader_pin(store: Store, pin: Manifest, held: Collection[str]) -> None
         for dataset, kinds in part.features.items()
     }
     named = {kind: {name: key for name, key in keys.items() if key in held} for kind, keys in part.named.items()}
-    part = replace(part, features=features, named=named, overrides=())  # marks among these would name videos
+    part = replace(part, features=features, named=named, file_digests=None)
+    part = replace(part, overrides=())  # marks among these would name videos
     store.write_manifest(f"{READER_PREFIX}{pin.name}{READER_MARK}{_keys_digest(part)}{PIN_SUFFIX}", part)
 
 

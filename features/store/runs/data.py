@@ -21,6 +21,8 @@ def has_same_inputs(run: Manifest, other: Manifest) -> bool:
     """Return whether only an edit of their file can make the results of two runs differ."""
     if any(override.startswith("published") for override in run.identity.data ^ other.identity.data):
         return False
+    if run.identity.weights != other.identity.weights and run.recipes != other.recipes:
+        return False
     if read_the_same_data(run, other):
         return True
     if (run.data_digest and other.data_digest) or not has_same_settings(run, other):

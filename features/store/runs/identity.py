@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 
 # Config keys that determine what is computed, as opposed to where and on which machine.
 RESULT_KEYS = ("limit", "features", "models", "learned", "only", "protocols")
-# Config keys that determine which data is read.
-DATA_KEYS = ("dataset", "published", "root")
+# Config keys that determine which data is read. Such an override names a run unless it changes no key.
+DATA_KEYS = ("dataset", "published", "root", "weights")
 # The space before each override in a config's name.
 OVERRIDE_START = rf" (?=(?:{'|'.join(RESULT_KEYS + DATA_KEYS)})(?:\.[^=]*)?=)"
 _DATA_OVERRIDE = re.compile(rf"(?:{'|'.join(DATA_KEYS)})(?:\.[^= ]*)?=")
@@ -58,6 +58,11 @@ class RunName(NamedTuple):
     def root(self) -> str:
         """The folder that an override names, or ""."""
         return next((word.removeprefix("root=") for word in self.data if word.startswith("root=")), "")
+
+    @property
+    def weights(self) -> frozenset[str]:
+        """The override of the folders of weights, if there is one."""
+        return frozenset(word for word in self.data if word.startswith("weights="))
 
     @property
     def without_root(self) -> RunName:

@@ -124,7 +124,29 @@ def data_overrides(changes: Mapping[str, Any]) -> frozenset[str]:
         values["dataset"] = values.pop("dataset.name")
     if values.get("root"):
         values["root"] = relative_if_inside(Path.cwd(), expand_path(str(values["root"])))
-    return frozenset(f"{key}={as_text(value)}" for key, value in values.items())
+
+    weights = values.pop("weights", None)
+    words = {f"{key}={as_text(value)}" for key, value in values.items()}
+    if weights is not None:
+        folders = weights if isinstance(weights, list | tuple) else [weights]
+        words.add(weights_override(expand_path(str(folder)) for folder in folders))
+    return frozenset(words)
+
+
+def weights_override(folders: Iterable[Path | str]) -> str:
+    """Spell the override that gives these folders of weights.
+
+    >>> weights_override(["./tuned/"]), weights_override(["tuned", "/lab/weights"])
+    ('weights=tuned', 'weights=[tuned, /lab/weights]')
+    """
+    paths = [relative_if_inside(Path.cwd(), folder) for folder in folders]
+    return f"weights={as_text(paths[0] if len(paths) == 1 else paths)}"
+
+
+def name_with_weights(file: Path | str, changes: Mapping[str, Any]) -> str:
+    """Name a run whose overrides are its whole config. Its dataset's name stands for the other keys of its data."""
+    weights = {key: value for key, value in changes.items() if key == "weights"}
+    return " ".join([config_name([file], changes), *data_overrides(weights)])
 
 
 def is_dataset_option(override: str) -> bool:

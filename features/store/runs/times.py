@@ -16,10 +16,10 @@ from features.utils.files.atomic import write_text
 FOLDER = Path(".snakemake", "features-runs")  # the only folder that all configs of a project share
 
 
-def record_run_time(store: Path, name: str) -> None:
-    """Record that the current project's run with this manifest name takes place now."""
+def record_run_time(store: Path, name: str, planned: float | None = None) -> None:
+    """Record when the current project's run with this manifest name was planned. The default is now."""
     try:
-        write_text(_record_path(store.resolve(), name), repr(time.time()))
+        write_text(_record_path(store.resolve(), name), repr(planned or time.time()))
     except (OSError, FeaturesError) as error:
         logging.getLogger("features").warning("other commands may not take this run for the latest: %s", error)
 

@@ -56,15 +56,6 @@ class RelatedRuns:
     def _own_names(self) -> dict[Hashable, str]:
         return {config_and_dataset(run): run.name for run in own_runs(self._runs)}
 
-    def own_run_of(self, trial: Manifest) -> Manifest | None:
-        """Return the run that stands for a trial's file, preferably on the same dataset. None if there is none."""
-        own = self._own_by_file.get(_file_of(trial), [])
-        return max(own, key=lambda run: run.datasets.keys() == trial.datasets.keys(), default=None)
-
-    @cached_property
-    def _own_by_file(self) -> dict[Hashable, list[Manifest]]:
-        return {file: list(filter(self.is_own, runs)) for file, runs in self._by_file.items()}
-
     def shown_name(self, run: Manifest) -> RunName:
         """Name a run in a table. Where its data is matters only if that sets it apart from the file's other runs."""
         name = run.identity

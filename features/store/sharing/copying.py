@@ -26,6 +26,7 @@ from features.store.retention.partial_copies import IsStored, displaced_names, j
 from features.store.retention.trainings import is_training
 from features.store.sharing.converting import Hdf5Store
 from features.store.sharing.hub import HUB_PREFIX, HubStore
+from features.store.sharing.readable import ReadableVideos
 from features.store.sharing.remote import RemoteStore
 from features.store.sharing.renaming import RenamingStore
 from features.store.store import Store
@@ -91,9 +92,11 @@ def copy_named(
     """
     library.selection.load_manifests()
     names = [library.called(name) for name in names]
-    roots, wanted = _select(library, names, target)
+    readable = ReadableVideos(library.selection)
+    roots, wanted = _select(library, names, target, readable)
 
-    for training in _last_finished_trainings(library, roots, names):
+    for whole_training in _last_finished_trainings(library, roots, names):
+        training = readable.restrict(whole_training, names)
         write_replaced(target, _shared_part(training, names, target) if only_named else training)
         for name in names:
             wanted |= dict.fromkeys(select_artifacts(training, name))
@@ -115,10 +118,11 @@ def copy_named(
 
 
 def _select(
-    library: Library, names: Sequence[str], target: Store | RemoteStore
+    library: Library, names: Sequence[str], target: Store | RemoteStore, readable: ReadableVideos
 ) -> tuple[list[Manifest], dict[ArtifactId, None]]:
     """Return the manifests that the names match, oldest first, and their selected artifacts."""
-    current = [_with_current_videos(library, manifest, names, target) for manifest in library.roots]
+    restricted = [readable.restrict(manifest, names) for manifest in library.roots]
+    current = [_with_current_videos(library, manifest, names, target) for manifest in restricted]
     matching: dict[int, Manifest] = {}
     wanted: dict[ArtifactId, None] = {}
     for name in names:

@@ -18,6 +18,7 @@ from pathlib import Path
 import features
 from features.cli.shared.configs import parse_overrides
 from features.cli.shared.running.run_setup import describe_origin, prepare_config
+from features.config.files.file_values import read_file_values
 from features.config.files.writer import write_config
 from features.config.schema import load_config
 from features.errors import WeightsUnavailable
@@ -167,7 +168,10 @@ def run_without_jobs(step, results):
         if values is not None:
             origin = describe_origin(args, parse_overrides(args.config))
             file.parent.mkdir(parents=True, exist_ok=True)
-            write_config(file, values, origin, "no" if step in DETECTOR_STEPS else "yes")
+            if step in DETECTOR_STEPS:
+                write_config(file, values, origin, "no")
+            else:
+                write_config(file, values, origin, "yes", read_file_values(str(FILE)))
     if (key := (file.read_text(), is_target)) not in INSPECTED:  # it finds the same artifacts each time
         run = inspect_run(load_config(file), config_name([file], {}))
         INSPECTED[key] = run, stored_evaluation(run), video_metadata_json(run)

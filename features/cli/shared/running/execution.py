@@ -11,6 +11,7 @@ from features.cli.shared import configs
 from features.cli.shared.running.progress import show_progress
 from features.errors import ConfigError, FeaturesError, Unwritable
 from features.report.screen.layout import wrap
+from features.store.runs.identity import parse_name
 from features.store.runs.names import GENERATED_SUFFIX
 from features.utils.packages import require_opencv
 from features.utils.text.formatting import printable
@@ -38,6 +39,7 @@ def finished_run(
     the run ends with one screen instead of the whole summary. `origin_read` is passed to `write_config`.
     `is_trial` says that `values` are only a config file with overrides.
     """
+    from features.config.files.file_values import read_file_values
     from features.config.files.writer import write_config
     from features.config.schema import read_config_keys
     from features.pipeline.checks.config_errors import check_config, check_requested_config
@@ -47,6 +49,8 @@ def finished_run(
     from features.pipeline.planning.inspection import inspect_run
 
     require_opencv()
+    has_read_file = values is not None and origin_read == "yes"
+    origin_values = read_file_values(parse_name(origin).file) if origin and has_read_file else None
     config = check_requested_config(read_config_keys(file) if values is None else values, typed=values is None)
     planned = inspect_with_data(config, get_data)  # before the lock, so that an invalid config creates no folder
     if values is not None:
@@ -57,7 +61,7 @@ def finished_run(
         if values is not None:
             _check_name_unused(file, values, is_trial, planned)
             _announce_other_name(file)
-            write_config(file, values, origin, origin_read)
+            write_config(file, values, origin, origin_read, origin_values)
         elif waited:  # the other run may have generated this file again
             config = check_config(read_config_keys(file))
         yield _run_locked(file, inspect_run(config) if downloaded or waited else planned, cores, get_weights, brief)

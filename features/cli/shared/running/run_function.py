@@ -25,7 +25,7 @@ from features.report.results.rows import manifest_rows
 from features.store.library import Library
 from features.store.lookup.naming import config_name
 from features.store.manifest import Manifest
-from features.store.runs.names import run_name
+from features.store.runs.names import name_with_weights, run_name
 from features.user_code.references import anchor_override, map_references
 from features.user_code.running.loader import reject_call_on_import
 from features.utils.process.system import usable_cores
@@ -75,7 +75,7 @@ def run_pipeline(
     earlier = set(config.work.glob("plans/*"))
     named = config_name([path], {})
     if file is None:
-        origin = config_name([generated_file(config.work) if changes else path], changes)
+        origin = name_with_weights(generated_file(config.work) if changes else path, changes)
     else:
         origin = run_name([_find_file(file)], changes)
     with finished_run(

@@ -16,7 +16,7 @@ from features.config.schema import read_valid_keys
 from features.errors import ConfigError
 from features.store.lookup.naming import config_name
 from features.store.runs.identity import RESULT_KEYS, parse_name, work_folder_name
-from features.store.runs.names import data_overrides
+from features.store.runs.names import data_overrides, name_with_weights
 from features.utils.files.paths import escape_path, expand_path
 from features.utils.text.formatting import printable
 from features.utils.text.quoting import shell_command
@@ -31,12 +31,13 @@ def uses_defaults(args: argparse.Namespace) -> bool:
 
 def describe_origin(args: argparse.Namespace, changes: Mapping[str, Any]) -> str:
     """Name the config and overrides that a generated config comes from; "" for the default detector."""
+    changes = _weights_option(args) | dict(changes)
     if uses_defaults(args):
-        imported = {key: value for key, value in changes.items() if key.startswith("published")}
+        imported = {key: value for key, value in changes.items() if key.startswith(("published", "weights"))}
         name = parse_name(config_name([args.config_file], changes))._replace(data=data_overrides(imported))
         return str(name) if _is_trial(changes) else ""
     if not args.config_file.exists():  # the overrides are the whole config
-        return config_name([args.config_file], changes)
+        return name_with_weights(args.config_file, changes)
     folders = {"root": args.videos or args.test, "dataset.normal": args.normal}
     stated = {key: escape_path(str(folder)) for key, folder in folders.items() if folder}
     overrides = data_overrides({**stated, **changes})
@@ -121,11 +122,18 @@ def prepare_config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | Non
 
 def _with_folder_options(args: argparse.Namespace, changes: dict[str, Any]) -> dict[str, Any]:
     """Add the folders of weights and the stores to the overrides, where they replace those of the config."""
-    if args.weights != DEFAULT_WEIGHT_DIRS and not uses_defaults(args):
-        changes = {"weights": [escape_path(str(folder.absolute())) for folder in args.weights], **changes}
+    if not uses_defaults(args):
+        changes = _weights_option(args) | changes
     if _overrides_store(args, changes):
         changes = {**changes, "store": [escape_path(str(path.absolute())) for path in stores.store_paths(args)]}
     return changes
+
+
+def _weights_option(args: argparse.Namespace) -> dict[str, Any]:
+    """Return --weights as an override, if it is given."""
+    if args.weights == DEFAULT_WEIGHT_DIRS:
+        return {}
+    return {"weights": [escape_path(str(folder.absolute())) for folder in args.weights]}
 
 
 def _split_overrides(args: argparse.Namespace, changes: dict[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
