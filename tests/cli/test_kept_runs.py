@@ -244,7 +244,7 @@ def copy_to(run, command, name):
     elif command == "push":
         run("push", "copy", name)
     else:
-        run("publish", "copy", name, "--title", "V", "--license", "CC0-1.0")
+        run("publish", "copy", name)
 
 
 @pytest.mark.parametrize("older_run", [try_feature, try_other_labels, run_second_config, run_limited_config])

@@ -31,10 +31,10 @@ def recut(lab):
     label(lab, RANGES.replace("3,7", "15,18"))
 
 
-def run_with_edit(lab, edit, before):
+def run_with_edit(lab, edit, before, **changes):
     """Run with stored features, and edit the dataset just before one rule."""
-    lab.run(**CONFIG | {"models": []})
-    plan = lab.plan(**CONFIG)
+    lab.run(**CONFIG | changes | {"models": []})
+    plan = lab.plan(**CONFIG | changes)
     for rule in plan.rules:
         if rule == before:
             edit(lab)
@@ -57,6 +57,18 @@ def test_an_edit_of_the_labels_gives_no_row_until_the_next_run(lab, edit, before
         run_with_edit(lab, edit, before)
     assert len([*Path("store/objects").rglob("*.evaluation.*")]) == 1  # that without models
     assert ("train" in computed(lab.run(**CONFIG))) == (edit is relabel_training)
+
+
+def test_a_changed_split_gives_no_row(lab):
+    """The video is unlabelled in both splits, so no digest of labels shows the change."""
+
+    def write_split(second):
+        text = f"train/walk 0,train\ntrain/walk 1,{second}\ntest/fußgänger,test\ntest/läufer,test\n"
+        Path("split.csv").write_text(text, encoding="utf-8")
+
+    write_split("train")
+    with pytest.raises(DatasetError, match="the split or labels of train/walk 1 have changed"):
+        run_with_edit(lab, lambda _: write_split("test"), "evaluate", dataset={"name": "folder", "split": "split.csv"})
 
 
 def test_a_video_that_was_replaced_with_its_labels_in_the_queue(lab):
