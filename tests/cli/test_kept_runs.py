@@ -257,7 +257,8 @@ def test_no_copy_takes_a_removed_video(project, run, older_run):
     Path("v/test/ec.avi").unlink()
     project.run()
 
-    for command in ("push", "pull", "publish"):
+    # `publish` rejects a config whose list is outdated, if a name leads to it.
+    for command in ("push", "pull") if older_run is run_second_config else ("push", "pull", "publish"):
         for name in ("v", "v/test", "v/clips"):
             copy_to(run, command, name)
             assert stored("copy") and stored("copy").isdisjoint(private), (command, name)
@@ -284,3 +285,14 @@ def test_a_copy_keeps_the_other_videos_of_an_older_trial(project, run, caplog):
 
     trial = features.open("copy", config="config.yaml features.clips.gain=5")
     assert [trial.key("v", video, "clips") in stored("copy") for video in trial.videos("v")] == [True] * 4
+
+
+def test_the_model_of_an_older_training_scores_with_the_videos_that_remain(project, run):
+    Path("v/train/tb.avi").unlink()
+    do_rules(plan_power(project, 2), ["survey"])
+    copy_to(run, "push", "v")
+    shutil.copytree("v", "other")
+    values = {key: project.config[key] for key in ("features", "models", "report")}
+    Path("apply.yaml").write_text(json.dumps(values | {"root": "other", "store": "copy", "learned": "v"}))
+    run("run", "--cores", 1, "--config-file", "apply.yaml")
+    assert [(row["dataset"], row["model"]) for row in rows(run, "--store", "copy")] == [("other", "distance")]

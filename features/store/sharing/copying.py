@@ -96,7 +96,7 @@ def copy_named(
     roots, wanted = _select(library, names, target, readable)
 
     for whole_training in _last_finished_trainings(library, roots, names):
-        training = readable.restrict(whole_training, names)
+        training = readable.restrict(whole_training, names, kept=["model"])  # a read by name gives that model
         write_replaced(target, _shared_part(training, names, target) if only_named else training)
         for name in names:
             wanted |= dict.fromkeys(select_artifacts(training, name))

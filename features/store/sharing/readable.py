@@ -1,7 +1,7 @@
 """The videos that may leave a store: those that a read by name gives. An older run may still list a removed one."""
 
 import logging
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from dataclasses import replace
 
 from features.store.lookup.listings import find_listings
@@ -20,11 +20,11 @@ class ReadableVideos:
         self._selection = selection
         self._sources: dict[str, set[str]] = {}
 
-    def restrict(self, run: Manifest, names: Sequence[str]) -> Manifest:
+    def restrict(self, run: Manifest, names: Sequence[str], kept: Container[str] = ()) -> Manifest:
         """Leave out a run's other videos, with a warning if `names` select any of that.
 
-        A run that has such videos also loses its models, scores and evaluation. They hold the videos' labels and
-        scores, and whatever a training has kept or drawn of their frames.
+        A run that has such videos also loses its results, except the `kept` kinds. They hold the videos' labels and
+        scores, and whatever a training has saved or drawn of their frames.
         """
         readable = {
             dataset: {video for video, source in videos.items() if source in self._sources_of(dataset)}
@@ -34,10 +34,11 @@ class ReadableVideos:
         if not omitted:
             return run
 
-        restricted = replace(restrict_to_videos(run, readable), named={})
+        named = {kind: keys for kind, keys in run.named.items() if kind in kept}
+        restricted = replace(restrict_to_videos(run, readable), named=named)
         if select_by_names(restricted, names) != select_by_names(run, names):
             logging.getLogger("features").warning(
-                "leaving out %s that %s no longer has, and the results of the run %s; repeat that run, or select it",
+                "leaving out %s that %s no longer has, with the results on them, of the run %s; repeat that run, or select it",
                 format_count(omitted, "video"),
                 ", ".join(run.datasets),
                 selecting_options(run),
