@@ -173,7 +173,10 @@ def test_config_chosen_by_name_gives_what_it_gave_after_its_run(seed, tmp_path, 
     shutil.copytree("store", "copied")
     assert run("pull", "store", "v", "--store", "pulled")[0] == 0
     shutil.copytree("store/sources", "pulled/sources", dirs_exist_ok=True)  # `source_frame` needs the videos' indexes
+    readable = set(features.open("store").videos("v"))
     for options, results in expected.items():
+        if not readable.issuperset(results["ls"][1]):  # a run with a removed video is copied only if it is chosen
+            assert run("pull", "store", "v", "--store", "pulled", *options)[0] == 0
         assert all(status == 0 and content for status, content in results.values())
         # `pull` copies current manifests, and the trials of a work folder share one.
         for store in ("store", "copied") if "--config" in options else ("store", "copied", "pulled"):

@@ -64,7 +64,8 @@ def test_gc_frees_the_trials_that_are_old_and_not_pinned(observed, features):
     assert runs("all") == before
 
     assert features("gc", "--trials", "--days", 0, "--delete")[0] == 0
-    assert runs() == {"config.yaml root=disk/v", "config.yaml models.distance.power=3"}
+    of_folder = {f"config.yaml features.boxes={backend}" for backend in ("motion", "gradient")}
+    assert runs() == {"config.yaml root=disk/v", "config.yaml models.distance.power=3", *of_folder}
     assert len(runs("all") - runs()) == 2  # the colleague's
     assert not Store("store").has("scores", observed["reads"]["config.yaml models.distance.power=4"][3])
     assert Store("store").has("scores", observed["reads"]["config.yaml models.distance.power=3"][3])
