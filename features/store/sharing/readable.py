@@ -38,7 +38,7 @@ class ReadableVideos:
         restricted = replace(restrict_to_videos(run, readable), named=named)
         if select_by_names(restricted, names) != select_by_names(run, names):
             logging.getLogger("features").warning(
-                "leaving out %s that %s no longer has, with the results on them, of the run %s; repeat that run, or select it",
+                "leaving out %s that %s no longer has, and the results of the run %s; repeat that run, or select it",
                 format_count(omitted, "video"),
                 ", ".join(run.datasets),
                 selecting_options(run),
