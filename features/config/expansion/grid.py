@@ -61,32 +61,12 @@ def expand_grid(entry: Entry) -> list[Entry]:
     [{'name': 'gru', 'label': 'gru,lr=0.0001', 'lr': '1e-4'}, {'name': 'gru', 'label': 'gru,lr=0.1', 'lr': 0.1}]
     """
     what = f"model {entry['label']}"
-    entry = _with_switches(entry)
     seeds = entry.get("seeds", [0])
     points = list(grid_points(what, entry))
     check_model_count(what, len(points) * len(seeds), MAX_SEEDED_MODELS)
     return [
         {**_without_grid(entry), "label": ",".join([entry["label"], *labels]), **values} for labels, values in points
     ]
-
-
-def _with_switches(entry: Entry) -> Entry:
-    """Read a script's `flip: ["", "--flip"]` as the switch that it means. An empty value would be an empty argument.
-
-    >>> _with_switches({"name": "script", "command": "run {flip}", "grid": {"flip": ["", "--flip"]}})
-    {'name': 'script', 'command': 'run {--flip}', 'grid': {'flip': [False, True]}}
-    """
-    if entry.get("name") != "script" or not looks_like_grid(entry[GRID]):
-        return entry
-
-    changed = {**entry, GRID: dict(entry[GRID])}
-    commands = [key for key in ("command", "score") if isinstance(entry.get(key), str)]
-    for option, values in entry[GRID].items():
-        switch = f"--{option}" if f"--{option}" in values else f"--{option}".replace("_", "-")
-        if list(values) in (["", switch], [switch, ""]):
-            changed[GRID][option] = [*map(bool, values)]
-            changed |= {key: changed[key].replace(f"{{{option}}}", f"{{{switch}}}") for key in commands}
-    return changed
 
 
 def grid_points(what: str, entry: Entry, of_model: bool = True) -> Iterator[tuple[tuple[str, ...], Entry]]:
