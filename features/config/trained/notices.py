@@ -49,7 +49,7 @@ def _differing_entries(config: Config, dataset: str, trained: Stages) -> list[st
     try:
         own = resolve(config.model_copy(update={"learned": ""}), dataset)
     except FeaturesError:  # an entry may read a feature that only the training has
-        context = Context(dataset, config.weights, trained.recipes)
+        context = Context(dataset, config.weights, trained.recipes, _own_folders=config._own_folders)
         kinds = [kind for kind, entry in config.features.items() if not _is_trained_feature(kind, entry, context)]
         labels = [label for entry in config.models for label in _untrained_labels(entry, context, trained)]
     else:

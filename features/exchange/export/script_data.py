@@ -18,7 +18,7 @@ from features.utils.text.formatting import format_count
 from features.validation import require_known
 
 # The options of a script that decide its `{data}`, besides the features that it reads.
-_DATA_OPTIONS = ("layout", "crop", "test_labels", "validation_videos")
+_DATA_OPTIONS = ("layout", "crop", "test_labels", "validation_videos", "_plain_inputs")
 
 
 def export_data(config: Config, label: str | None, out: Path) -> tuple[list[str], list[str]]:

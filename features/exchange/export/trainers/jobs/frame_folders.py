@@ -3,7 +3,7 @@
 Such code takes every training video for normal, so the layout has no others.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -16,6 +16,7 @@ from features.datasets.files import write_array
 from features.errors import FeaturesError
 from features.exchange.export.output import file_names
 from features.exchange.export.trainers.jobs.links import Links
+from features.exchange.export.trainers.jobs.recipe import JobRecipe
 from features.exchange.export.trainers.jobs.run_library import require_planned_videos
 from features.exchange.export.trainers.jobs.unlabelled_export import anonymous_name
 from features.exchange.export.trainers.score_order import SCORE_ORDER_NAME, write_score_order
@@ -57,12 +58,15 @@ def image_names(count: int) -> list[str]:
 
 def export_frame_folders(run: Run, stage: ModelStage, folder: Path, links: Links) -> None:
     """Link to each video's images, and write `test.csv` with the test videos in the order of their folders."""
+    names = frame_folder_names(run, stage)
     rows = run.trained_on(stage).used
-    training = _name_folders(run, stage, [row for row in rows if run.training_category(row) == NORMAL])
-    testing = _name_folders(run, stage, [row for row in rows if run.videos[row].split == "test"])
+    training = _by_name(names, [row for row in rows if run.training_category(row) == NORMAL])
+    testing = _by_name(names, [row for row in rows if run.videos[row].split == "test"])
+    validation = _by_name(names, run.validated_on(stage).used)
     export = frame_export(run)
-    for name, row in training.items():
-        links.add_tree(export.files(row), folder / "training/frames" / name)
+    for split, videos in (("training", training), ("validation", validation)):
+        for name, row in videos.items():
+            links.add_tree(export.files(row), folder / split / "frames" / name)
 
     lengths = {}
     for name, row in testing.items():
@@ -78,13 +82,23 @@ def export_frame_folders(run: Run, stage: ModelStage, folder: Path, links: Links
         require_planned_videos(run, stage, open_dataset(run.config))
 
 
-def _name_folders(run: Run, stage: ModelStage, rows: Sequence[int]) -> dict[str, int]:
-    """Return folder name -> row for the videos of one split, sorted by name."""
-    if stage.recipe._gets_test_labels:
-        names = list(file_names([run.videos[row].id for row in rows], together=True).values())
-    else:
-        names = [anonymous_name(run.videos.digests[row]) for row in rows]
-    return dict(sorted(zip(names, rows, strict=True)))
+def frame_folder_names(run: Run, stage: ModelStage) -> dict[int, str]:
+    """Return row -> the name of a video's folder."""
+    assert isinstance(stage.recipe, JobRecipe)
+    rows = run.trained_on(stage).used
+    names = {row: anonymous_name(run.videos.digests[row]) for row in (*rows, *run.validated_on(stage).used)}
+    if not stage.recipe._gets_test_labels:
+        return names
+
+    by_split = [[row for row in rows if run.videos[row].split == split] for split in ("train", "test")]
+    for group in [rows] if stage.recipe._plain_inputs else by_split:  # the inputs of both splits share a folder
+        real = file_names([run.videos[row].id for row in group], together=True)
+        names |= {row: real[run.videos[row].id] for row in group}
+    return names
+
+
+def _by_name(names: Mapping[int, str], rows: Sequence[int]) -> dict[str, int]:
+    return dict(sorted((names[row], row) for row in rows))
 
 
 def _estimate_bytes(run: Run, videos: RunVideos, rows: Sequence[int]) -> int:

@@ -10,6 +10,7 @@ import pytest
 from features.errors import ConfigError, UserCodeError
 from features.exchange.export.trainers.jobs.frame_folders import export_frame_folders
 from features.exchange.export.trainers.jobs.links import Links
+from features.exchange.export.trainers.jobs.recipe import JobRecipe
 from features.exchange.export.trainers.jobs.unlabelled_export import anonymous_name
 from features.pipeline.estimates.sizes import work_folder_bytes
 from features.pipeline.planning.run_loader import open_run
@@ -77,6 +78,17 @@ def test_the_stored_bytes_are_shared_and_no_file_depends_on_a_test_label(project
     with pytest.raises(UserCodeError, match="was overwritten"):
         links.require_unchanged()
     assert export(project, "third")[1] == files
+
+
+@pytest.mark.parametrize("entry", [UNLABELLED, OWN | {"layout": "frames"}], ids=["unlabelled", "labelled"])
+def test_an_abnormal_video_of_the_model_is_no_training_folder(project, monkeypatch, entry):
+    """A model gets such videos if it reads `person_labels`."""
+    monkeypatch.setattr(JobRecipe, "one_class", False)
+    project.run(models=[], features=JPEG)
+    run, _, _ = export(project, "data", entry)
+    assert "train/slip" in {run.videos[row].id for row in run.trained_on(run.stages.models[0]).used}
+    (folder,) = Path("data/training/frames").iterdir()
+    assert [image.read_bytes() for image in sorted(folder.iterdir())] == stored_files("train/calm")
 
 
 def test_lossless_frames_are_encoded_and_test_labels_come_with_the_names(project):

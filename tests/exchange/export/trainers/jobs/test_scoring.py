@@ -10,11 +10,14 @@ import yaml
 from features.config.schema import open_store
 from features.config.trained.loading import load_trained_stages
 from features.errors import ConfigError, UserCodeError
+from features.exchange.export.trainers.jobs.files.archive import ARCHIVE
 from features.live.scorer import live_model
 from features.pipeline.commands import launcher
 from features.pipeline.estimates.sizes import work_folder_bytes
 from features.pipeline.planning.job_dependencies import Dependencies
 from features.pipeline.planning.run_loader import open_run
+from features.store.artifact import read_artifact
+from features.store.inspection.verify import verify_artifact
 from features.store.library import Library
 from tests.exchange.export.trainers.jobs.project import LOG, OWN
 from tests.exchange.export.trainers.jobs.test_training import frame_scores
@@ -86,6 +89,42 @@ def test_edits_reach_neither_waiting_seeds_nor_a_commit(project):
     assert planned(project.run(models=[frozen, OWN]))["train"] == len(project.starts()) == 1
     np.testing.assert_array_equal(frame_scores(project, frozen, "test/fall"), np.arange(48))
     np.testing.assert_array_equal(frame_scores(project, OWN, "test/fall"), 7 + np.arange(48))
+
+
+def test_a_corrected_test_trains_nothing_and_its_files_are_exported_but_not_published(project, code, capsys):
+    entry = ENTRY | {"score": "python evaluate.py test {data} {out}"}
+    (code / "evaluate.py").write_text("import main, maps\nmaps.save(main.out")
+    (code / "maps.py").write_text("def save(out): (out / 'attention.txt').write_text('first')")
+    main = code / "main.py"
+    main.write_text(main.read_text() + "if step == 'train': (out / 'copy').write_text(str(sorted(os.listdir())))")
+    with pytest.raises(UserCodeError, match="SyntaxError"):
+        project.run(models=[entry])
+    (code / "evaluate.py").write_text("import main, maps\nmaps.save(main.out)")
+    project.run(models=[entry])
+    (code / "maps.py").write_text((code / "maps.py").read_text().replace("first", "private"))
+    project.run(models=[entry])
+    assert [step for step, *_ in steps(project)] == ["train", "test", "test"]
+
+    features = commands(capsys)
+    assert features("export", "outputs", "--out", "outputs")[0] == 0
+    out = Path("outputs/steps/out")
+    assert [(out / name).read_text() for name in ("attention.txt", "network.txt")] == ["private", "13"]
+    assert (out / "copy").read_text() == str(["main.py", "planted.py", "tracked.txt"])
+
+    for options in ([], ["--portable"]):
+        public = f"public{len(options)}"
+        assert features("publish", public, "folder", *options)[0] == 0
+        (file,) = Path(public).rglob("*.scores.*")
+        assert verify_artifact(file) == []
+        with read_artifact(file) as scores, Library("store").read_named("folder/steps", "scores") as own:
+            assert {*own.names} - {*scores.names} == {ARCHIVE}
+            np.testing.assert_array_equal(scores["scores"][:], own["scores"][:])
+
+
+def test_a_training_that_computes_the_name_of_a_file_of_score_is_told_the_remedy(project, code):
+    (code / "main.py").write_text("open('tracked' + '.' + 'txt')")
+    with pytest.raises(UserCodeError, match=r"FileNotFoundError.*the training's copy lacks tracked\.txt"):
+        project.run(models=[ENTRY | {"score": ENTRY["score"] + " tracked.txt"}])
 
 
 def test_a_new_test_video_and_a_failed_test_train_nothing(project, code, monkeypatch):

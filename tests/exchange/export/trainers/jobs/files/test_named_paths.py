@@ -1,0 +1,148 @@
+"""A named file or folder is an input of a script, apart from what the script writes there itself."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+from features.errors import UserCodeError
+from features.exchange.export.trainers.jobs.files import named_paths
+from features.exchange.export.trainers.jobs.files.named_paths import NamedPath, input_digest
+from tests.exchange.export.trainers.jobs.project import OWN
+from tests.support.lab import do_all
+
+APPEND = "print('epoch', file=open({}, 'a'))"
+BY_SHELL = "import subprocess; subprocess.run(['sh', '-c', 'echo epoch >> \"$0\"', {}])"
+NAMED, IN_FOLDER, OWN_FILE = "sys.argv[4]", "sys.argv[4] + '/train.log'", "sys.argv[4] + f'/{os.getpid()}.log'"
+
+
+@pytest.fixture
+def shared(tmp_path):
+    """A folder with weights, outside the project."""
+    (folder := tmp_path / "shared").mkdir()
+    (folder / "net.pt").write_text("first")
+    return folder
+
+
+def naming(path, **options):
+    return OWN | {"command": f"{OWN['command']} {path} {{k}}", **({} if "grid" in options else {"k": 0}), **options}
+
+
+def trainings(project, *entries):
+    project.run(models=list(entries))
+    return len(project.starts())
+
+
+@pytest.mark.parametrize(
+    ("change", "counts", "counts_if_large"),
+    [
+        (lambda folder: (folder / "net.pt").write_text("other"), True, True),
+        (lambda folder: (folder / "net.pt").rename(folder / "old.pt"), True, True),
+        (lambda folder: (folder / "added").touch(), True, True),
+        (lambda folder: os.utime(folder / "net.pt", (5, 5)), False, True),
+        (lambda folder: (folder / ".lock").touch(), False, False),
+    ],
+)
+@pytest.mark.parametrize("is_large", [False, True])
+def test_what_changes_a_folder(shared, monkeypatch, change, counts, counts_if_large, is_large):
+    monkeypatch.setattr(named_paths, "_MAX_HASHED_BYTES", 1 if is_large else 100)
+    os.utime(shared / "net.pt", (1, 1))
+    before = input_digest(NamedPath(shared, ""), None)
+    change(shared)
+    assert (input_digest(NamedPath(shared, ""), None) != before) == (counts_if_large if is_large else counts)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("name", "exists", "deed"),
+    [
+        ("train.log", False, APPEND.format(NAMED)),
+        ("train.log", True, APPEND.format(NAMED)),
+        ("log.json", True, "open(sys.argv[4], 'w').write('the same text')"),
+        ("train.log", False, BY_SHELL.format(NAMED)),
+        ("logs", False, f"os.makedirs({NAMED}, exist_ok=True); {APPEND.format(OWN_FILE)}"),
+    ],
+    ids=["new", "existing", "with a config's suffix", "not by Python", "a folder"],
+)
+def test_a_log_that_seeds_and_grid_points_share_trains_nothing_again(project, shared, monkeypatch, name, exists, deed):
+    monkeypatch.setenv("DEED", deed)
+    if exists:
+        (shared / name).write_text("by hand\n")
+    assert trainings(project, naming(shared / name, seeds=[0, 1], grid={"k": [1, 2]})) == 4
+    more = naming(shared / name, seeds=[0, 1], grid={"k": [1, 2, 3]})
+    assert [trainings(project, more), trainings(project, more)] == [2, 0]
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("deed", ["", APPEND.format(IN_FOLDER), BY_SHELL.format(OWN_FILE)], ids=["read", "log", "logs"])
+def test_weights_in_a_folder_count_also_beside_a_log(project, shared, monkeypatch, deed):
+    monkeypatch.setenv("DEED", deed)
+    entry = naming(shared, seeds=[0, 1])
+    counts = []
+    for weights in ("first", "first", "other", "other", "first"):
+        (shared / "net.pt").write_text(weights)
+        counts.append(trainings(project, entry))
+    assert counts == [2, 0, 2, 0, 0]
+
+    plan = project.plan(models=[naming(shared, k=1)])
+    (shared / "net.pt").write_text("too late")
+    with pytest.raises(UserCodeError, match="shared has changed since the plan"):
+        do_all(plan)
+    assert not project.starts()
+
+
+@pytest.mark.integration
+def test_a_file_that_the_script_updates_counts_once_the_user_replaces_it(project, shared, monkeypatch):
+    monkeypatch.setenv("DEED", APPEND.format(NAMED))
+    entry = naming(shared / "net.pt")
+    assert [trainings(project, entry), trainings(project, entry)] == [1, 0]
+    (shared / "net.pt").write_text("other")
+    assert [trainings(project, entry), trainings(project, entry)] == [1, 0]
+
+
+@pytest.mark.integration
+def test_weights_that_someone_replaces_during_the_training_count(project, shared, monkeypatch, caplog):
+    monkeypatch.setenv("DEED", f"{APPEND.format(IN_FOLDER)}; {BY_SHELL.format(repr(str(shared / 'net.pt')))}")
+    assert trainings(project, naming(shared)) == 1
+    assert "shared has changed, so the next run" in caplog.text
+    monkeypatch.setenv("DEED", APPEND.format(IN_FOLDER))
+    assert [trainings(project, naming(shared)), trainings(project, naming(shared))] == [1, 0]
+
+
+@pytest.mark.integration
+def test_one_scripts_output_is_another_ones_input(project, shared, monkeypatch):
+    monkeypatch.setenv("DEED", f"sys.argv[5] == '0' or {APPEND.format(NAMED)}")
+    reader = naming(shared / "net.pt", label="reader")
+    assert [trainings(project, each) for each in (reader, naming(shared / "net.pt", k=1), reader, reader)] == [
+        1,
+        1,
+        1,
+        0,
+    ]
+
+
+@pytest.mark.integration
+def test_a_failed_training_with_a_log_finds_its_files_again(project, shared, monkeypatch):
+    monkeypatch.setenv("DEED", APPEND.format(NAMED))
+    monkeypatch.setenv("FATE", "crash")
+    with pytest.raises(UserCodeError, match="out of memory"):
+        project.run(models=[naming(shared / "train.log")])
+    monkeypatch.delenv("FATE")
+    project.run(models=[naming(shared / "train.log")])
+    assert [start["left"] for start in project.starts()] == [[], ["network.pt"]]
+
+
+@pytest.mark.integration
+def test_both_commands_may_write_a_folder_and_the_project_is_no_input(project, shared, monkeypatch):
+    monkeypatch.setenv("DEED", APPEND.format(OWN_FILE))
+    entry = naming(shared, k=str(Path.cwd()), score=f"python main.py {{data}} {{out}} test {shared}")
+    assert [trainings(project, entry), trainings(project, entry)] == [2, 0]
+
+
+@pytest.mark.integration
+def test_a_config_outside_the_copy_must_stay_as_planned(project, shared):
+    (config := shared / "trial.yaml").write_text("rate: 1")
+    plan = project.plan(models=[naming(config)])
+    config.write_text("rate: 2")
+    with pytest.raises(UserCodeError, match=r"trial\.yaml has changed"):
+        do_all(plan)
