@@ -42,14 +42,14 @@ def list_tree(folder: Path) -> dict[Path, os.stat_result]:
     tops = [top for top in (folder / CODE, folder / OUT) if top.is_dir(follow_symlinks=False)]
     paths = [*tops]
     for top in tops:
-        for parent, folders, names in top.walk(on_error=_reject_unreadable):
+        for parent, folders, names in top.walk():
             folders[:] = [name for name in folders if name != "__pycache__"]
             paths += (parent / name for name in (*folders, *names))
     return {path: path.lstat() for path in sorted(paths)}
 
 
-def _reject_unreadable(error: OSError) -> None:
-    raise UserCodeError(f"{os.path.relpath(error.filename)} cannot be read; correct its permissions, and run again")
+def _unreadable(name: str) -> UserCodeError:
+    return UserCodeError(f"{name} cannot be read; correct its permissions, and run again")
 
 
 def store_files(folder: Path, paths: Iterable[Path], out: ArtifactWriter) -> list[Path]:
@@ -61,12 +61,10 @@ def store_files(folder: Path, paths: Iterable[Path], out: ArtifactWriter) -> lis
             if not is_storable(path, folder):
                 omitted.append(path)
                 continue
-            try:
-                tar.add(path, str(path.relative_to(folder)), False, filter=lambda member: _describe(member, folder))
-            except PermissionError as error:
-                if error.filename != str(path):
-                    raise
-                _reject_unreadable(error)
+            name = str(path.relative_to(folder))
+            if not (path.is_symlink() or os.access(path, os.R_OK)):
+                raise _unreadable(name)
+            tar.add(path, name, recursive=False, filter=lambda member: _describe(member, folder))
     return omitted
 
 

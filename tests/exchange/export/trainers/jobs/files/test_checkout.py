@@ -79,7 +79,7 @@ def test_an_added_clone_is_found_after_a_move(repository):
         ("cd ..; mv project main; git clone -q main project", "submodule code/lib; .*git submodule update"),
         ("git submodule -q deinit code/lib; rm -rf .git/modules/backbone/modules", "submodule deep; "),
         (
-            "echo version https://git-lfs.github.com/spec/v1 > code/net.pt; git add -A; git commit -qm lfs; git tag -f v1",
+            "echo version https://git-lfs.github.com/spec/v1 > code/net.pt; git add .; git commit -m a; git tag -f v1",
             r"net\.pt is only a pointer",
         ),
     ],
