@@ -10,6 +10,7 @@ import time
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from decimal import Decimal
+from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
@@ -28,7 +29,8 @@ ARCHIVE = "file_archive"
 _CONTENTS, _INDEX = "file_contents", "file_index"
 _CHUNK_BYTES = 2**20
 _BLOCK_BYTES = 2**22
-_TICK_SECONDS = 0.01  # the coarsest clock of Linux's file systems
+# Seconds to wait for a file system's clock. Linux ticks every 1 to 10 ms, and from 6.13 on at once for a second change.
+_PAUSES = (0, 0.001, 0.003, 0.006)
 _MAX_TICKS = 1000  # waited for in one folder, so that a training with a million files is still restored in seconds
 
 
@@ -162,12 +164,14 @@ def _require_inside(name: str, folder: Path) -> Path:
 def _filter_member(member: tarfile.TarInfo, destination: str | Path) -> tarfile.TarInfo:
     """Apply the filter `data`, but keep the permissions. A folder stays writable, so that it can be deleted."""
     folder = Path(destination)
-    path = _require_inside(member.name, folder)
+    top, _, rest = os.path.normpath(member.name).partition("/")
+    if top not in (CODE, OUT) or not (rest or member.isdir()):  # its name suffices, since no link leads elsewhere
+        raise tarfile.FilterError(f"{member.name!r} is outside {CODE} and {OUT}")
+
     checked = tarfile.data_filter(member, str(folder))
-    if path.parent == folder and not member.isdir():
-        raise tarfile.FilterError(f"{member.name!r} is no folder")
     if member.issym():
-        _require_inside(os.path.relpath(path.parent / checked.linkname, folder), folder)
+        parent = _require_inside(checked.name, folder).parent
+        _require_inside(os.path.relpath(parent / checked.linkname, folder), folder)
         return checked
     if member.islnk():
         _require_inside(checked.linkname, folder)
@@ -180,32 +184,31 @@ def restore_times(members: Sequence[tarfile.TarInfo], folder: Path) -> None:
 
     No call sets the time of the last change, by which `getctime` finds a checkpoint. So they change in their old order.
     """
-    ordered = sorted(members, key=lambda member: _nanoseconds(member, "ctime"))
-    moments = sorted({_nanoseconds(member, "ctime") for member in ordered})
-    waiting = set(moments[-_MAX_TICKS:])
+    moments = {member: _nanoseconds(member, "ctime") for member in members}
+    waiting = set(sorted(set(moments.values()))[-_MAX_TICKS:])
     previous = 0
-    for member in ordered:
+    for member, moment in sorted(moments.items(), key=itemgetter(1)):
         path = folder / member.name
         if not os.path.lexists(path):
             continue
-        changed = _set_time(path, member)
-        moment = _nanoseconds(member, "ctime")
-        if moment in waiting and changed <= previous:
-            time.sleep(_TICK_SECONDS)
-            changed = _set_time(path, member)
+        previous = _set_time(path, member, after=previous if moment in waiting else 0)
         waiting.discard(moment)
-        previous = changed
 
 
 def _nanoseconds(member: tarfile.TarInfo, name: str) -> int:
     return int(Decimal(member.pax_headers.get(name, member.mtime)).scaleb(9))
 
 
-def _set_time(path: Path, member: tarfile.TarInfo) -> int:
-    """Return the time of this change."""
+def _set_time(path: Path, member: tarfile.TarInfo, after: int) -> int:
+    """Return the time of this change, which is later than `after` unless the file system counts whole seconds."""
     modified = _nanoseconds(member, "mtime")
-    os.utime(path, ns=(modified, modified), follow_symlinks=False)
-    return path.lstat().st_ctime_ns
+    for pause in (*_PAUSES, 0):
+        os.utime(path, ns=(modified, modified), follow_symlinks=False)
+        changed = path.lstat().st_ctime_ns
+        if changed > after:
+            break
+        time.sleep(pause)
+    return changed
 
 
 def changed_paths(before: dict[Path, os.stat_result], after: dict[Path, os.stat_result]) -> Collection[Path]:
