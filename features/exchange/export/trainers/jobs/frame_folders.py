@@ -16,7 +16,6 @@ from features.datasets.files import write_array
 from features.errors import FeaturesError
 from features.exchange.export.output import file_names
 from features.exchange.export.trainers.jobs.links import Links
-from features.exchange.export.trainers.jobs.recipe import JobRecipe
 from features.exchange.export.trainers.jobs.run_library import require_planned_videos
 from features.exchange.export.trainers.jobs.unlabelled_export import anonymous_name
 from features.exchange.export.trainers.score_order import SCORE_ORDER_NAME, write_score_order
@@ -28,6 +27,7 @@ from features.pipeline.planning.run_loader import open_dataset
 from features.pipeline.state.dataset.ground_truth import frame_labels
 from features.pipeline.state.dataset.videos import RunVideos
 from features.pipeline.state.run import Run
+from features.pipeline.state.run_model import RunRecipe
 from features.pipeline.state.training.exports import SharedExport, Written, write_small_files
 
 _MIN_DIGITS = 4
@@ -84,7 +84,7 @@ def export_frame_folders(run: Run, stage: ModelStage, folder: Path, links: Links
 
 def frame_folder_names(run: Run, stage: ModelStage) -> dict[int, str]:
     """Return row -> the name of a video's folder."""
-    assert isinstance(stage.recipe, JobRecipe)
+    assert isinstance(stage.recipe, RunRecipe)
     rows = run.trained_on(stage).used
     names = {row: anonymous_name(run.videos.digests[row]) for row in (*rows, *run.validated_on(stage).used)}
     if not stage.recipe._gets_test_labels:
