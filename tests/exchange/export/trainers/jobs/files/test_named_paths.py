@@ -1,13 +1,21 @@
 """A named file or folder is an input of a script, apart from what the script writes there itself."""
 
 import os
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
 from features.errors import UserCodeError
 from features.exchange.export.trainers.jobs.files import named_paths
-from features.exchange.export.trainers.jobs.files.named_paths import NamedPath, input_digest
+from features.exchange.export.trainers.jobs.files.job_writes import WriteRecords
+from features.exchange.export.trainers.jobs.files.named_paths import (
+    NamedPath,
+    WatchedPath,
+    input_digest,
+    recording_writes,
+    save_planned,
+)
 from tests.exchange.export.trainers.jobs.project import OWN
 from tests.support.lab import do_all
 
@@ -50,6 +58,31 @@ def test_what_changes_a_folder(shared, monkeypatch, change, counts, counts_if_la
     before = input_digest(NamedPath(shared, ""), None)
     change(shared)
     assert (input_digest(NamedPath(shared, ""), None) != before) == (counts_if_large if is_large else counts)
+
+
+@pytest.mark.parametrize("first_to_end", [0, 1])
+@pytest.mark.parametrize("logs", [("shared.log", "shared.log"), ("first.log", "second.log")])
+def test_jobs_that_overlap_keep_their_keys(shared, tmp_path, logs, first_to_end):
+    records = WriteRecords(tmp_path / "store")
+    scripts = [NamedPath(shared, command) for command in ("first", "second")]
+    planned = input_digest(scripts[0], records)
+    for script in scripts:
+        save_planned(script, planned, tmp_path / "plan")
+
+    def log(job):
+        with (shared / logs[job]).open("a") as file:
+            print("epoch", file=file)
+
+    jobs = [ExitStack(), ExitStack()]
+    for job, script in enumerate(scripts):
+        watched = WatchedPath(script, True, tmp_path / "plan", records)
+        watched.require_planned()
+        jobs[job].enter_context(recording_writes({shared: watched}, records))
+        log(job)
+    for job in (first_to_end, 1 - first_to_end):
+        log(job)
+        jobs[job].close()
+    assert [input_digest(script, records) for script in scripts] == [planned, planned]
 
 
 @pytest.mark.integration
