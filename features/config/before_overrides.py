@@ -111,7 +111,7 @@ class OriginalConfig:
         """Validate the file, with the run's folders. Returns None if it is valid only with the overrides."""
         if self._values is None:
             return None
-        folders = {"root": self._config.root, "store": self._config.store}
+        folders = {"root": self._config.root, "store": self._config.store, "work": self._config.work}
         try:
             return read_config({**expand_paths(self._values), **folders, **changes}, typed=False)
         except FeaturesError:
