@@ -1,8 +1,7 @@
 """Whether two computations of one artifact differ by more than devices do.
 
-Two CPUs agree value by value, up to the rounding of float32. A GPU rounds more coarsely, and a network amplifies that
-in a few places: at an occlusion, at a score threshold, or between two equal peaks of a heatmap. So it is held to an
-error per row, and a few rows of a table may have no counterpart.
+A network amplifies rounding in a few places: at a score threshold, between two equal peaks of a heatmap, and across a
+scene cut, where no flow is right. So each row is held to an error, and a few rows of those kinds may exceed it.
 """
 
 from collections.abc import Iterator, Mapping
@@ -17,7 +16,7 @@ from features.store.artifact import Artifact
 FLOAT32_ERROR = 1e-4
 GPU_ERROR = 1e-2
 BFLOAT16_ERROR = 1e-1
-MAX_UNMATCHED_ROWS = 0.05
+MAX_UNSTABLE_ROWS = 0.05
 FRAMES_PER_READ = 256
 
 
@@ -27,31 +26,29 @@ def wrong_arrays(stored: Artifact, fresh: Artifact, largest: Mapping[str, float]
     if not (differing and has_network):
         return differing
 
-    precisions = "+".join(each.meta.get("precision", "") for each in (stored, fresh))
-    on_cpus = stored.meta["device"] == fresh.meta["device"] == "cpu"
-    if on_cpus and "float16" not in precisions:
-        return [name for name in differing if largest[name] > FLOAT32_ERROR * _magnitude(fresh, name)]
-
-    error = BFLOAT16_ERROR if "bfloat16" in precisions else GPU_ERROR
+    error = _accepted_error(stored, fresh)
     table = _table_arrays(stored, fresh)
-    wrong = [
-        name
-        for name in differing
-        if name not in (*table, OFFSETS) and not _rows_agree(stored[name], fresh[name], error)
-    ]
-    if table and not _tables_agree(stored, fresh, table, error):
-        wrong += [name for name in differing if name in (*table, OFFSETS)]
+    in_table = [name for name in differing if name in (*table, OFFSETS)]
+    others = [name for name in differing if name not in in_table]
+
+    wrong = [name for name in others if not _rows_agree(stored[name], fresh[name], error)]
+    if in_table and not _tables_agree(stored, fresh, table, error):
+        wrong += in_table
     return wrong
+
+
+def _accepted_error(stored: Artifact, fresh: Artifact) -> float:
+    """Return the relative error of the coarser computation. The user's networks record no precision."""
+    precisions = "+".join(each.meta.get("precision", "") for each in (stored, fresh))
+    if "bfloat16" in precisions:
+        return BFLOAT16_ERROR
+    on_cpus = stored.meta["device"] == fresh.meta["device"] == "cpu"
+    return FLOAT32_ERROR if on_cpus and "float16" not in precisions else GPU_ERROR
 
 
 def _step(array: LazyArray) -> float:
     """Return the step of a quantised array, which the slightest rounding can cross."""
     return array.spec.scale_factor or 0.0
-
-
-def _magnitude(artifact: Artifact, name: str) -> float:
-    statistics = artifact.meta["statistics"]["arrays"][name]
-    return max(abs(statistics.get(bound) or 0.0) for bound in ("min", "max"))
 
 
 def _table_arrays(stored: Artifact, fresh: Artifact) -> list[str]:
@@ -63,27 +60,33 @@ def _table_arrays(stored: Artifact, fresh: Artifact) -> list[str]:
 
 
 def _rows_agree(stored: LazyArray, fresh: LazyArray, error: float) -> bool:
-    """Return whether every row, such as a frame's flow or a clip's features, is within a relative L2 `error`."""
-    if stored.shape != fresh.shape:
-        return False
-    if np.dtype(stored.dtype).kind != "f":  # frame numbers and counts are exact
+    """Return whether the rows, such as a frame's flow or a clip's features, are within a relative L2 `error`."""
+    is_exact = np.dtype(stored.dtype).kind != "f"  # frame numbers and counts
+    if is_exact or stored.shape != fresh.shape:
         return False
 
-    # Flow is nearly zero in a still frame, but its error is not.
-    floor = 1.0 if stored.spec.units == "px" else 0.0
+    errors, sizes = np.hstack([*_row_errors(stored, fresh)])
+    if stored.spec.units != "px":
+        return bool((errors <= error * sizes).all())
+
+    # Flow is nearly zero in a still frame, but its error is not. Across a cut, it is long and arbitrary.
+    exceeds = errors > error * np.maximum(sizes, 1)
+    may_be_cut = (sizes > 1) & np.isfinite(errors)
+    return bool(may_be_cut[exceeds].all() and exceeds.mean() <= MAX_UNSTABLE_ROWS)
+
+
+def _row_errors(stored: LazyArray, fresh: LazyArray) -> Iterator[np.ndarray]:
+    """Yield (2, rows): the root mean square of each row's difference beyond one step, and of its fresh values."""
     for start in range(0, len(stored), stored.spec.chunk_rows):
         one, other = (_flat_rows(array, start, start + stored.spec.chunk_rows) for array in (stored, fresh))
-        if not np.array_equal(np.isnan(one), np.isnan(other)):
-            return False
         excess = np.maximum(np.abs(one - other) - _step(stored), 0)
-        if (_root_mean_square(excess) > error * np.maximum(_root_mean_square(other), floor)).any():
-            return False
-    return True
+        excess[np.isnan(one) != np.isnan(other)] = np.inf
+        yield np.stack([_root_mean_square(excess), _root_mean_square(other)])
 
 
 def _tables_agree(stored: Artifact, fresh: Artifact, names: list[str], error: float) -> bool:
     """Return whether nearly every row has a close one in the other's frame. Their order depends on their scores."""
-    if len(stored[OFFSETS]) != len(fresh[OFFSETS]):
+    if not names or len(stored[OFFSETS]) != len(fresh[OFFSETS]):
         return False
 
     rows = 0
@@ -95,7 +98,8 @@ def _tables_agree(stored: Artifact, fresh: Artifact, names: list[str], error: fl
             is_close[number] = np.isclose(row, other, rtol=0, atol=error * sizes, equal_nan=True).all(1)
         rows += len(one) + len(other)
         unmatched += int((~is_close.any(1)).sum() + (~is_close.any(0)).sum())
-    return unmatched <= MAX_UNMATCHED_ROWS * rows
+    allowed = 0 if error == FLOAT32_ERROR else MAX_UNSTABLE_ROWS  # two CPUs hardly ever decide differently
+    return unmatched <= allowed * rows
 
 
 def _frames(artifact: Artifact, names: list[str]) -> Iterator[np.ndarray]:

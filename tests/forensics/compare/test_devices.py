@@ -63,7 +63,7 @@ def find_wrong(folder, write, right, stored, where, has_network=True):
     ("stored", "where", "is_wrong"),
     [
         pytest.param(FLOW + 0.001, CPU, False, id="one stored step"),
-        pytest.param(changed(FLOW, (3, 1, 5, 7), 0.1), CPU, True, id="two CPUs agree in every value"),
+        pytest.param(changed(FLOW, (3, 1, 5, 7), 0.2), CPU, True, id="more than two CPUs differ by"),
         pytest.param(changed(noisy(FLOW, 1e-3), (4, 1, 5, 7), 0.25), GPU, False, id="float16, in a still frame"),
         pytest.param(changed(FLOW, (2, 1, 5, 7), 1.5), GPU, True, id="one vector"),
         pytest.param(changed(FLOW, 4, 0.05), GPU, True, id="an offset in a still frame"),
@@ -91,6 +91,19 @@ def test_flow(stored, where, is_wrong, tmp_path):
 )
 def test_clips(stored, where, is_wrong, tmp_path):
     assert find_wrong(tmp_path, write_clips, CLIPS, stored, where) == ["features"] * is_wrong
+
+
+@pytest.mark.parametrize(
+    ("rows", "is_wrong"),
+    [
+        pytest.param([0, 5], False, id="two cuts"),
+        pytest.param([0, 5, 6], True, id="too many to be cuts"),
+        pytest.param([4], True, id="a still frame"),
+    ],
+)
+def test_flow_across_a_cut_is_arbitrary(rows, is_wrong, tmp_path):
+    flow = np.tile(FLOW, (8, 1, 1, 1))
+    assert find_wrong(tmp_path, write_flow, flow, changed(flow, rows, 2), GPU) == ["flow"] * is_wrong
 
 
 def test_without_a_network_every_difference_is_wrong(tmp_path):
