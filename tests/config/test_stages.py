@@ -14,6 +14,7 @@ from features.errors import ConfigError, MissingWeights
 from features.pipeline.state.evaluation.key import resolve_evaluation
 from features.recipe import Recipe
 from features.store.digest import artifact_key
+from features.store.lookup.stored_precision import stored_parameters
 
 FEATURES = {"flow": "dis", "boxes": "motion", "cubes": "lbrspr"}
 
@@ -81,7 +82,8 @@ def assert_written_out(recipe: Recipe, content: dict[str, Any]) -> None:
     # A field with `exclude_if` is omitted at its default, so that existing keys stay valid.
     fields = type(recipe).model_fields
     omitted = {name for name, field in fields.items() if field.exclude_if and getattr(recipe, name) == field.default}
-    assert content["parameters"].keys() == fields.keys() - omitted
+    spelled_out = stored_parameters(recipe.kind, recipe.backend, {}).keys()
+    assert content["parameters"].keys() == fields.keys() - omitted | spelled_out
     for name in type(recipe).model_fields:
         value = getattr(recipe, name)
         if isinstance(value, Recipe):
