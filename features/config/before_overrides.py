@@ -48,7 +48,10 @@ class OriginalConfig:
 
     def digests(self) -> FileDigests:
         """Compute what the run's manifest records of the file and the code."""
-        return FileDigests(self._model_digests(), self._code_digests())
+        training = self._stages.training
+        if training:
+            training = training._replace(applied=_digests_by_label(self._stages, ()))
+        return FileDigests(self._model_digests(), self._code_digests(), training=training)
 
     def gives_same_weights(self) -> bool:
         """Return whether the run would have the same keys with the file's folders of weights."""

@@ -2,6 +2,7 @@
 
 import csv
 import json
+from contextlib import chdir
 from pathlib import Path
 
 import pytest
@@ -214,3 +215,50 @@ def test_a_generated_config_stands_for_the_file_that_it_was_generated_from(proje
     do_all(make_plan(load_config(Path("work/config.yaml")), 1, "work/config.yaml"))
     assert main(["run", "--cores", "1"]) == 0
     assert outdated(run) == [GAIN]
+
+
+def apply_model(learned="config.yaml", name="yard"):
+    """Score the same videos as another dataset."""
+    values = {"root": "v", "dataset": {"name": "folder", "as": name}, "work": name, "report": "table"}
+    Path(f"{name}.yaml").write_text(json.dumps(values | {"learned": learned}))
+    assert main(["run", "--cores", "1", "--config-file", f"{name}.yaml"]) == 0
+
+
+def test_an_edit_of_the_training_marks_the_rows_of_learned_until_each_is_repeated(project, run):
+    apply_model()
+    apply_model("yard", "hall")
+    assert outdated(run) == []
+
+    project.factors["fit"] = 2
+    project.run()
+    run("gc", "--changed", "--days", 0, "--delete")
+    assert outdated(run, "dataset") == ["hall", "yard"]
+    assert BEFORE_EDIT in run("runs", "--configs", "config.yaml", "yard.yaml", "--config", "none", "--latex", "--wide")
+    assert BEFORE_EDIT in run("runs", "--config-file", "yard.yaml")
+
+    apply_model()
+    assert outdated(run, "dataset") == ["hall"]
+
+
+def test_learned_is_not_marked_for_an_edit_that_it_has_or_that_is_of_another_model(project, run):
+    project.config["models"].append({"name": "idea.py:Distance", "label": "cubed", "power": 3})
+    project.run()
+    edit_score(project)
+    save(project)
+    apply_model()
+    assert outdated(run) == []
+
+    project.config["models"][1]["power"] = 5
+    project.run()
+    assert outdated(run, "model") == ["cubed"]
+
+
+def test_an_edit_in_another_project_marks_the_rows_of_its_model(project, run, tmp_path):
+    other = TriedProject(tmp_path / "other")
+    shared = {"store": str(Path("store").absolute()), "dataset": {"name": "folder", "as": "yard"}}
+    other.run("yard.yaml", learned="v", **shared)
+    project.factors["fit"] = 2
+    project.run()
+    with chdir(other.folder):
+        rows = json.loads(run("runs", "--json", "--store", shared["store"]))
+    assert [(row["dataset"], BEFORE_EDIT in row["caveats"]) for row in rows] == [("yard", True)]

@@ -201,16 +201,13 @@ def is_manifest_current(former: Manifest | None, now: Manifest) -> bool:
 
 
 def _has_current_digests(former: Manifest, now: Manifest) -> bool:
-    """A dry run may have none. A manifest without any stays as it is, until that would make its rows outdated."""
+    """A dry run may have none. A manifest without any stays as it is, unless its rows' caveats depend on them."""
     stored, current = former.file_digests, now.file_digests
     if current is None:
         return True
     if stored is None:
-        return not current.follows_edit
-    return (stored.models, stored.code) == (
-        current.models,
-        current.code,
-    ) and stored.follows_edit >= current.follows_edit
+        return not (current.follows_edit or current.training)
+    return stored == current._replace(follows_edit=stored.follows_edit or current.follows_edit)
 
 
 def check_name_available(run: Run, former: Manifest | None) -> None:

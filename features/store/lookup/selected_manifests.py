@@ -20,7 +20,7 @@ from features.store.runs import trials
 from features.store.runs.identity import parse_name
 from features.store.runs.moves import without_replaced
 from features.store.runs.names import selecting_options
-from features.store.runs.outdated import LatestFiles
+from features.store.runs.outdated import LatestFiles, training_projects
 from features.store.runs.precedence import deciding_runs
 from features.store.runs.times import latest_first
 from features.store.runs.upgrade import is_old_file
@@ -145,7 +145,9 @@ class RunSelection:
     @cached_property
     def latest_files(self) -> LatestFiles:
         """The config files as they last ran, to tell which results are outdated."""
-        return LatestFiles(self._standing)
+        others = training_projects(self._standing) - {run.project for run in self._standing}
+        files = {name: store for name, store in self._store_by_manifest.items() if project_of(name) in others}
+        return LatestFiles([*self._standing, *latest_first(self._cache.read_runs(files).values())])
 
     def take_results_from(self, roots: list[Manifest]) -> None:
         """Read only the artifacts of these manifests. All that were selected still decide the videos and labels."""

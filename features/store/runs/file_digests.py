@@ -8,6 +8,7 @@ OTHER_MODELS = ""  # the label of the digest that holds for baselines, and for t
 _LABEL_PART = re.compile("[-, ]")  # starts the name of a variant, a grid's point or a seed
 
 DigestsByName = Mapping[str, Mapping[str, str]]
+ConfigFile = tuple[str, str | None, str]
 
 
 class FileDigests(NamedTuple):
@@ -18,11 +19,26 @@ class FileDigests(NamedTuple):
     code          label -> where the user's code is -> its digest. A model has the code that only overrides give it,
                   and `OTHER_MODELS` all code of the run and its file
     follows_edit  whether the file or its code has changed since a run of it that has no such digests
+    training      for a run with `learned`, the run that trained its models
     """
 
     models: DigestsByName
     code: DigestsByName
     follows_edit: bool = False
+    training: TrainingDigests | None = None
+
+
+class TrainingDigests(NamedTuple):
+    """What a run with `learned` records of the training. The training's own manifest may be replaced or deleted.
+
+    file     the project, `config` and `videos` of the training's manifest
+    digests  its `file_digests`
+    applied  label -> digest of the models as this run has them. Their scoring code may be newer than the training
+    """
+
+    file: ConfigFile
+    digests: FileDigests | None
+    applied: Mapping[str, str]
 
 
 def digest_of_model(digests: Mapping[str, str], label: str) -> str | None:
@@ -39,12 +55,29 @@ def parse_file_digests(record: Any) -> FileDigests | None:
     """Read the field of a manifest or a plan. Malformed input may raise any exception type."""
     if record is None:
         return None
-    return FileDigests(_as_texts(record["models"]), _as_texts(record["code"]), bool(record["follows_edit"]))
+    return FileDigests(
+        models=_as_texts(record["models"]),
+        code=_as_texts(record["code"]),
+        follows_edit=bool(record["follows_edit"]),
+        training=_parse_training(record["training"]) if "training" in record else None,
+    )
+
+
+def _parse_training(record: Any) -> TrainingDigests:
+    project, config, videos = record["file"]
+    file = (str(project), None if config is None else str(config), str(videos))
+    applied = {label: str(digest) for label, digest in record["applied"].items()}
+    return TrainingDigests(file, parse_file_digests(record["digests"]), applied)
 
 
 def serialise_file_digests(digests: FileDigests | None) -> dict[str, Any] | None:
     """Return what `parse_file_digests` reads."""
-    return None if digests is None else digests._asdict()
+    if digests is None:
+        return None
+    record = digests._asdict()
+    if training := record.pop("training"):
+        record["training"] = training._asdict() | {"digests": serialise_file_digests(training.digests)}
+    return record
 
 
 def _as_texts(groups: Any) -> DigestsByName:
