@@ -14,6 +14,7 @@ from typing import Any
 from features.config.data_digest import canonical_text
 from features.config.resolve import resolve
 from features.config.schema import Config, expand_paths, read_config
+from features.config.script_writes import ignore_program_writes
 from features.config.stages import ModelStage, Stages
 from features.datasets.holdout import create_dataset
 from features.errors import FeaturesError
@@ -41,6 +42,7 @@ class OriginalConfig:
         self._config = config
         self._stages = stages
         self._dataset = dataset
+        self._without_writes: dict[tuple[str, str], Stages] = {}
         self._own = self._read()
         self._on_data = self._read(dataset=config.dataset)
         # The file's recipes on the run's dataset; None if it has none without the overrides.
@@ -72,7 +74,7 @@ class OriginalConfig:
 
         scopes = {}
         if self._on_data and self.stages:
-            scopes[self._dataset] = _digests_by_label(self.stages, self._on_data.models)
+            scopes[self._dataset] = self._digests_in(self._on_data, self._dataset, self.stages)
         else:
             scopes[_UNRESOLVED] = self._digests_as_written()
         if self._own:
@@ -90,7 +92,7 @@ class OriginalConfig:
         except FeaturesError:
             return {}
         stages = self._resolve(own, name) if name != self._dataset else None
-        return {name: _digests_by_label(stages, own.models)} if stages else {}
+        return {name: self._digests_in(own, name, stages)} if stages else {}
 
     def _digests_as_written(self) -> dict[str, str]:
         if self._on_data is None:
@@ -100,8 +102,10 @@ class OriginalConfig:
         return {OTHER_MODELS: _digest_of(features), **by_entry}
 
     def _code_digests(self) -> dict[str, dict[str, str]]:
-        of_file = _code_by_label(self.stages) if self.stages else {}
-        of_run = _code_by_label(self._stages)
+        of_file = {}
+        if self._on_data and self.stages:
+            of_file = _code_by_label(self._before_writes(self._on_data, self._dataset, self.stages))
+        of_run = _code_by_label(self._before_writes(self._config, self._dataset, self._stages))
         all_code = {place: value for code in (*of_file.values(), *of_run.values()) for place, value in code.items()}
 
         digests = {OTHER_MODELS: all_code}
@@ -109,6 +113,19 @@ class OriginalConfig:
             if added := {place: value for place, value in code.items() if place not in of_file.get(label, ())}:
                 digests[label] = added
         return digests
+
+    def _digests_in(self, config: Config, dataset: str, stages: Stages) -> dict[str, str]:
+        return _digests_by_label(self._before_writes(config, dataset, stages), config.models)
+
+    def _before_writes(self, config: Config, dataset: str, stages: Stages) -> Stages:
+        """Return a config's `stages` without what its scripts have written. Those of `learned` are as trained."""
+        if config.learned or not any(stage.recipe._names_paths for stage in stages.models):
+            return stages
+        settings = (dataset, _recipe_settings(config))
+        if settings not in self._without_writes:
+            with allow_missing_weights(), _without_warnings(), ignore_program_writes():
+                self._without_writes[settings] = resolve(config, dataset)
+        return self._without_writes[settings]
 
     def _read(self, **changes: Any) -> Config | None:
         """Validate the file, with the run's folders. Returns None if it is valid only with the overrides."""

@@ -220,7 +220,8 @@ def test_a_generated_config_stands_for_the_file_that_it_was_generated_from(proje
 def apply_model(learned="config.yaml", name="yard"):
     """Score the same videos as another dataset."""
     values = {"root": "v", "dataset": {"name": "folder", "as": name}, "work": name, "report": "table"}
-    Path(f"{name}.yaml").write_text(json.dumps(values | {"learned": learned}))
+    trained = json.loads(Path("config.yaml").read_text())
+    Path(f"{name}.yaml").write_text(json.dumps(trained | values | {"learned": learned}))
     assert main(["run", "--cores", "1", "--config-file", f"{name}.yaml"]) == 0
 
 
@@ -262,3 +263,29 @@ def test_an_edit_in_another_project_marks_the_rows_of_its_model(project, run, tm
     with chdir(other.folder):
         rows = json.loads(run("runs", "--json", "--store", shared["store"]))
     assert [(row["dataset"], BEFORE_EDIT in row["caveats"]) for row in rows] == [("yard", True)]
+
+
+def test_a_scripts_own_logs_are_no_edit_but_the_weights_beside_them_are(project, run):
+    def try_width(width):
+        project.trial({"models.mine.width": width})
+
+    folder = Path("named").absolute()
+    folder.mkdir()
+    for name in ("2.log", "3.log", "net.pt"):
+        (folder / name).write_text("start")
+    Path("mine").mkdir()
+    Path("mine/train.py").write_text(SCRIPT + 'open(f"{sys.argv[3]}/{sys.argv[4]}.log", "a").write("trained")\n')
+    commit_all("mine")
+    command = f"python train.py {{data}} {{out}} {folder} {{width}}"
+    project.config["models"] = [{"name": "script", "code": "mine", "command": command, "width": 1}]
+    run("gc", "v", "--delete")
+    save(project)
+    try_width(2)
+    try_width(3)
+    assert outdated(run) == []
+    project.run()
+    assert outdated(run) == []
+
+    (folder / "net.pt").write_text("other")
+    try_width(3)
+    assert outdated(run) == ["", "models.mine.width=2"]

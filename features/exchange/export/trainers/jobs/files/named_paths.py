@@ -12,8 +12,10 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from features.config.script_writes import are_program_writes_ignored
 from features.errors import UserCodeError
 from features.exchange.export.trainers.jobs.files.job_writes import Signatures, WriteRecords, Writes
+from features.exchange.export.trainers.jobs.files.score_code import PROGRAM_SUFFIXES
 from features.pipeline.jobs.job_logging import LOGGER
 from features.store.digest import digest
 from features.user_code.running.opened_files import MAX_SMALL_FILES, content_digest, files_in
@@ -32,6 +34,12 @@ class NamedPath(NamedTuple):
     path: Path
     script: str
 
+    def of_program(self) -> NamedPath:
+        """Return the identity that the command shares with those that start the same programs with other options."""
+        code, _, command = self.script.partition(": ")
+        words = (word.strip("'\"") for word in command.split())
+        return self._replace(script=ascii([code, *(word for word in words if word.endswith(PROGRAM_SUFFIXES))]))
+
 
 def is_location(path: Path, own_folders: Sequence[Path]) -> bool:
     """Return whether a path changes in every run, as does a folder that holds the run's own, such as `~`."""
@@ -43,6 +51,8 @@ def is_location(path: Path, own_folders: Sequence[Path]) -> bool:
 
 def input_digest(named: NamedPath, records: WriteRecords | None) -> str:
     """Return what a path adds to a key; "" if it has no files. Raises OSError for a named file that cannot be read."""
+    if are_program_writes_ignored():
+        named = named.of_program()
     files = _signatures(named.path)
     if records and (writes := records.read(named.path)).left:
         kept = records.kept_digest(*named, _digest_of_others(named.path, files, writes))
@@ -78,11 +88,11 @@ def _digest_of_others(path: Path, files: Signatures, writes: Writes) -> str:
     return _digest_files(path, {file: each for file, each in files.items() if (file, *each) not in writes.left})
 
 
-def save_planned(named: NamedPath, planned: str, plan_folder: Path) -> None:
+def save_planned(named: NamedPath, planned: str, plan_folder: Path, records: WriteRecords | None = None) -> None:
     """Note a path's digest and files for the plan's jobs, which must tell each other's writes from an edit."""
     file = _planned_file(named, plan_folder)
     if not file.exists():
-        write_text(file, json.dumps([planned, _signatures(named.path)]))
+        write_text(file, json.dumps([planned, _signatures(named.path), input_digest(named.of_program(), records)]))
 
 
 def _planned_file(named: NamedPath, plan_folder: Path) -> Path:
@@ -107,7 +117,7 @@ class WatchedPath:
         self._records = records
         self._at_start = _signatures(named.path)
         try:
-            self.planned, self._at_plan = json.loads(_planned_file(named, plan_folder).read_bytes())
+            self.planned, self._at_plan, self._of_program = json.loads(_planned_file(named, plan_folder).read_bytes())
         except FileNotFoundError:
             raise UserCodeError(f"the run's plan lacks the state of {named.path}; start the run again") from None
         # A path without files at the plan may exist only on the job's node.
@@ -135,6 +145,7 @@ class WatchedPath:
         if not is_edited:
             others = _digest_of_others(self.path, files, self._records.read(self.path))
             self._records.keep_digest(*self._named, others, self.planned)
+            self._records.keep_digest(*self._named.of_program(), others, self._of_program)
         return True
 
     def check_result(self, has_written: bool) -> None:

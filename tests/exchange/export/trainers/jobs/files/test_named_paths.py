@@ -1,11 +1,14 @@
 """A named file or folder is an input of a script, apart from what the script writes there itself."""
 
 import os
+import subprocess
+import sys
 from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
+from features.config.script_writes import ignore_program_writes
 from features.errors import UserCodeError
 from features.exchange.export.trainers.jobs.files import named_paths
 from features.exchange.export.trainers.jobs.files.job_writes import WriteRecords
@@ -179,3 +182,21 @@ def test_a_config_outside_the_copy_must_stay_as_planned(project, shared):
     config.write_text("rate: 2")
     with pytest.raises(UserCodeError, match=r"trial\.yaml has changed"):
         do_all(plan)
+
+
+def test_a_programs_writes_are_an_edit_only_for_other_programs(shared, tmp_path):
+    records = WriteRecords(tmp_path / "store")
+    log = shared / "train.log"
+    log.write_text("start")
+    trial, unrun, reader = (NamedPath(log, f"m: python {words}") for words in ("train.py 2", "train.py 1", "tune.py"))
+    before = input_digest(trial, records)
+    save_planned(trial, before, tmp_path / "plan", records)
+    watched = WatchedPath(trial, True, tmp_path / "plan", records)
+    with recording_writes({log: watched}, records) as site_code:
+        subprocess.run(
+            [sys.executable, "-c", f"import os, sys\n{site_code}open({str(log)!a}, 'a').write('x')"], check=True
+        )
+
+    assert input_digest(unrun, records) != before
+    with ignore_program_writes():
+        assert input_digest(unrun, records) == before != input_digest(reader, records)
