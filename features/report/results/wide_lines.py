@@ -4,6 +4,7 @@ from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from features.evaluate.caveats import (
+    BEFORE_EDIT,
     IMPORTED_SCORES,
     OPTIONS_FROM_TEST_LABELS,
     departs_from_benchmark,
@@ -156,7 +157,7 @@ def _published_column(dataset: str) -> Column:
 
 
 def _result_cell(row: Row, key: str, line: _Results) -> Cell:
-    rank = round(100 * row[key], 2) if _is_fair(row) else None
+    rank = round(100 * row[key], 2) if _is_fair(row) and _is_current(row) else None
     return Cell(format_value(row, key), rank, _notes(row, key, line))
 
 
@@ -244,7 +245,9 @@ def _similarity(first: Row, second: Row) -> int:
 
 
 def _best(rows: Sequence[Row], metric: MetricColumn) -> Row | None:
-    candidates = [row for row in rows if row.get(metric.key) is not None and _is_fair(row)]
+    """Return the best row. An outdated one is chosen only if all are, and then gets no bold type."""
+    fair = [row for row in rows if row.get(metric.key) is not None and _is_fair(row)]
+    candidates = list(filter(_is_current, fair)) or fair
     return (max if metric.more_is_better else min)(candidates, key=lambda row: row[metric.key], default=None)
 
 
@@ -269,3 +272,7 @@ def _networks(row: Row, line: _Results) -> tuple[Networks, list[Networks]]:
 
 def _is_fair(row: Row) -> bool:
     return not saw_test_labels(row["caveat"])
+
+
+def _is_current(row: Row) -> bool:
+    return BEFORE_EDIT not in row["caveat"]
