@@ -32,6 +32,11 @@ def says_validation_is_unused(note: str) -> bool:
     return HAS_TEST_SPLIT in note or note.endswith(HOLDOUT_IS_UNUSED)
 
 
+def says_what_is_tested(note: str) -> bool:
+    """Return whether a dataset's note is the one on the videos that it tests for lack of a test split."""
+    return note.endswith(" for testing")
+
+
 def parts_from_folders(videos: Collection[str], scored: str = "test") -> dict[str, str]:
     """Return video ID -> part, for the videos in a top-level folder that names one.
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 
 from features.config.stages import ModelStage
-from features.datasets.splits import says_validation_is_unused
+from features.datasets.splits import says_validation_is_unused, says_what_is_tested
 from features.evaluate.caveats import SEEN_IN_TRAINING
 from features.pipeline.state.run import Run
 from features.pipeline.state.training.validation_videos import VALIDATION_SOURCES, wants_validation
@@ -60,6 +60,8 @@ def _validation_advice(run: Run) -> str:
 
 
 def without_unused_notes(run: Run, notes: Iterable[str]) -> list[str]:
-    """Leave out a dataset's note that its validation videos are skipped, if a model gets them."""
+    """Leave out a dataset's notes on its split that do not hold for this run's models, or for a run without any."""
+    if not run.stages.models:
+        return [note for note in notes if not says_what_is_tested(note)]
     used = any(map(wants_validation, run.stages.models)) and run.validation_rows
     return [note for note in notes if not (used and says_validation_is_unused(note))]
