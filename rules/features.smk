@@ -5,6 +5,9 @@
 # file that records what it did. Its `input` is the receipts of the jobs whose results it reads.
 # `PIPELINE.before` takes those from the recipe's `reads`, so they depend on the config, and stored results need no job.
 # An `import` backend reads precomputed files instead.
+#
+# A rule of your own takes `rules.flow.input`. With a `{video}` wildcard, that is one file for the flow of that video,
+# which `features.read` opens; see docs/guides/snakemake.md.
 
 
 include: "frames.smk"

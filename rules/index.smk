@@ -16,8 +16,10 @@ rule prepare:
         mem_mb=PIPELINE.memory(1500),
         gpu=0,
         runtime=PIPELINE.minutes("prepare", unknown=30),
+    params:
+        request=PIPELINE.request,
     message:
-        "prepare: rendering the synthetic videos"
+        "prepare: rendering the synthetic videos {params.request}"
     script:
         "../scripts/prepare.py"
 
@@ -72,7 +74,9 @@ rule survey:
         mem_mb=PIPELINE.memory(1500),
         gpu=0,
         runtime=PIPELINE.minutes("survey", unknown=30),
+    params:
+        request=PIPELINE.request,
     message:
-        "survey: checking labels and disk space, and writing the manifest"
+        "survey: checking labels and disk space, and writing the manifest {params.request}"
     script:
         "../scripts/survey.py"

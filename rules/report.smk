@@ -20,7 +20,9 @@ rule report:
         mem_mb=PIPELINE.memory(2000),
         gpu=0,
         runtime=30,
+    params:
+        request=PIPELINE.request,
     message:
-        "report: {output}"
+        "report: {output} {params.request}"
     script:
         "../scripts/report.py"

@@ -45,7 +45,7 @@ from tests.slurm.cluster import (
     wait_for,
     without_munge,
 )
-from tests.support import top_k
+from tests.support import own_rules, top_k
 from tests.support.lab import write_video
 from tests.support.mock_trainer import commit_all
 from tests.support.paths import SHARED
@@ -647,9 +647,10 @@ module yard:
 
 use rule * from yard as yard_*
 
-use rule speeds as both with:
+rule both:
     input: rules.vad_flow.input, rules.yard_flow.input
     output: "both.csv"
+    shell: "cat {input} > {output}"
 
 rule notes:
     output: "notes.txt"
@@ -672,11 +673,30 @@ def test_the_module_example_runs_with_one_import_and_with_two(shared: Path) -> N
     run.end(run.submit("notes", *config))
     for _ in range(2):  # the second run submits nothing
         run.end(run.submit("both", *config))
-        assert len(run.nodes()) == 4 + 1 + 7
+        assert len(run.nodes()) == 5 + 1 + 7
     assert sorted(re.findall(r"test/(\w)", (run.folder / "both.csv").read_text())) == ["a", "b", "c"]
     run.end(run.submit(*config))
     assert "test/b" in (run.folder / "speeds.csv").read_text()
     assert set(run.nodes()) == {"node1", "node2"}
+
+
+@pytest.mark.slow
+def test_a_rule_per_video_runs_for_the_videos_that_have_changed(shared: Path) -> None:
+    run = Run(shared, "own-rules")
+    project = own_rules.Project(run.folder, "copy")
+    run.snakefile = run.folder / "Snakefile"
+    run.configure("config.yaml", {"root": "videos"})
+    project.add("test/läufer {1}", seed=1)
+    run.end(run.submit("table"))
+    assert project.take_jobs() == own_rules.jobs_of("test/läufer %7B1%7D")
+
+    project.add("test/b", seed=2)
+    project.video("test/broken").write_bytes(b"no video")
+    assert run.submit("table").wait(600) == 1, run.log()[-3000:]
+    assert project.take_jobs() == ["copy test/b", "speed test/b"]
+    assert run.log().count("rule speed cannot run, since test/broken has no flow") == 1
+    with features.open(run.folder / "store", run.folder).read("videos", "test/b", "flow") as artifact:
+        assert project.read("out/copy/test/b.txt").startswith(artifact.key)
 
 
 IDEA = """

@@ -9,6 +9,7 @@ import numpy as np
 
 from features.pipeline.dry_run.comparison import Reason
 from features.pipeline.dry_run.reasons import find_reasons
+from features.pipeline.dry_run.requests import Request
 from features.pipeline.dry_run.summary import cost_notes, format_space, format_table_and_reasons
 from features.pipeline.dry_run.table import Row, forecast_rows
 from features.pipeline.estimates.sizes import free_bytes
@@ -16,15 +17,15 @@ from features.pipeline.planning.planner import PlanDraft
 from features.pipeline.state.plan import Plan
 from features.utils.startup import gc_disabled
 
-# Rule -> the IDs of its batches that have a job.
-Scheduled = dict[str, set[str]]
+# Rule -> batch ID -> what its job requests, for the batches that have one.
+Scheduled = dict[str, dict[str, Request]]
 
 
 class DryRunSummary:
     """The summary of a drafted plan, which is printed when Snakemake exits.
 
-    Snakemake has no hook for the end of a dry run. Only then is it known which jobs the targets need, but it has left
-    its working folder and no thread can start, so everything is computed beforehand.
+    Snakemake has no hook for the end of a dry run. At its exit, it has left its working folder and no thread can
+    start, so everything is computed beforehand.
 
     `requested` are the features and steps of the targets. The caller may add to them until Snakemake exits.
     """
@@ -43,12 +44,20 @@ class DryRunSummary:
 
     def print_at_exit(self, plan: Plan, snakemake: Any, imported: bool) -> None:
         """Print the summary of the jobs that Snakemake's workflow object will have listed for `plan`."""
-        atexit.register(self._print, plan, snakemake, imported)
+        dag = snakemake.dag
+        count_jobs = dag.stats
+        scheduled: Scheduled = {rule: {} for rule in plan.batches}
 
-    def _print(self, plan: Plan, snakemake: Any, imported: bool) -> None:
+        def record_and_count_jobs() -> Any:
+            scheduled.update(_scheduled_batches(plan, dag))
+            return count_jobs()
+
+        dag.stats = record_and_count_jobs  # Snakemake calls it if there are jobs, and can then evaluate resources
+        atexit.register(self._print, plan, scheduled, snakemake, imported)
+
+    def _print(self, plan: Plan, scheduled: Scheduled, snakemake: Any, imported: bool) -> None:
         if snakemake.scheduler is None:  # the DAG could not be built
             return
-        scheduled = _scheduled_batches(plan, snakemake.dag)
         if imported and not any(scheduled.values()):  # the other workflow's targets need nothing from this one
             return
         with suppress(BrokenPipeError):  # as with `| head`
@@ -56,14 +65,15 @@ class DryRunSummary:
 
     def _lines(self, plan: Plan, scheduled: Scheduled) -> list[str]:
         run = self._draft.run
+        rows = [_with_request(row, scheduled) for row in self._rows]
         is_whole_plan = all(len(scheduled[rule]) == len(batches) for rule, batches in plan.batches.items())
         if is_whole_plan:
-            return [*format_table_and_reasons(run, self._rows, self._reasons), *self._notes]
+            return [*format_table_and_reasons(run, rows, self._reasons), *self._notes]
         needed = {*self._requested, *(rule for rule, batches in scheduled.items() if batches)}
         for name in reversed(plan.stages.features):
             if name in needed:
                 needed.update(plan.reads[name])
-        rows = [self._scheduled_row(row, scheduled) for row in self._rows if row["feature"] in needed]
+        rows = [self._scheduled_row(row, scheduled) for row in rows if row["feature"] in needed]
         reasons = list(_scheduled_reasons(self._reasons, plan, scheduled))
         note = "this is only the work for these targets; `features plan` shows all, with the time of models"
         return [*format_table_and_reasons(run, rows, reasons), format_space(rows, self._free), note]
@@ -83,11 +93,19 @@ class DryRunSummary:
 
 def _scheduled_batches(plan: Plan, dag: Any) -> Scheduled:
     """Find the batches of a plan that Snakemake's DAG has to run. Several models may share a job."""
-    outputs = {str(file) for job in dag.needrun_jobs(exclude_finished=False) for file in job.output}
-    return {
-        rule: {batch.id for batch in batches if str(plan.receipt(rule, batch.job or batch.id)) in outputs}
-        for rule, batches in plan.batches.items()
-    }
+    jobs = {str(file): job for job in dag.needrun_jobs(exclude_finished=False) for file in job.output}
+    scheduled: Scheduled = {rule: {} for rule in plan.batches}
+    for rule, batches in plan.batches.items():
+        for batch in batches:
+            if job := jobs.get(str(plan.receipt(rule, batch.job or batch.id))):
+                scheduled[rule][batch.id] = Request.of(job.resources)
+    return scheduled
+
+
+def _with_request(row: Row, scheduled: Scheduled) -> Row:
+    """Add the most that a job of the row's feature requests, if it has any."""
+    requests = scheduled.get(row["feature"])
+    return {**row, "request": Request.largest(requests.values())} if requests else row
 
 
 def _scheduled_reasons(reasons: Sequence[Reason], plan: Plan, scheduled: Scheduled) -> Iterator[Reason]:

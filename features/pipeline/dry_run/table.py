@@ -5,6 +5,7 @@ from typing import Any
 
 import numpy as np
 
+from features.pipeline.dry_run import requests
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.rows import assumes_typical_scene
 from features.utils.text.formatting import format_duration, format_size
@@ -12,6 +13,7 @@ from features.utils.text.layout import align_table
 
 HEAD = ("feature", "videos", "stored", "failed", "to do", "frames", "time", "size")
 COUNTS = ("feature", "videos", "there", "failed", "to_do", "frames")
+_NO_REQUEST = requests.Request(0, 0, 0, 0)
 
 Row = Mapping[str, Any]
 
@@ -44,9 +46,14 @@ def remaining_work(forecast: Forecast, rule: str) -> dict[str, Any]:
 
 
 def format_rows(rows: Sequence[Row]) -> str:
-    """Format the counts, time and size of each row as a table."""
+    """Format the counts, time and size of each row as a table, and its `request` if Snakemake has listed its jobs."""
     cells = [[*(str(row[name]) for name in COUNTS), _format_time(row), format_total_size([row])] for row in rows]
-    return align_table(HEAD, cells)
+    if not any("request" in row for row in rows):
+        return align_table(HEAD, cells)
+
+    for row, of_row in zip(rows, cells, strict=True):
+        of_row += row.get("request", _NO_REQUEST).cells()
+    return align_table((*HEAD, *requests.HEAD), cells)
 
 
 def format_total_size(rows: Sequence[Row], more: int = 0) -> str:

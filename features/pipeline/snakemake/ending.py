@@ -1,6 +1,7 @@
 """The Snakefile's `onsuccess` and `onerror` hooks."""
 
 import sys
+from collections import Counter
 from collections.abc import Collection, Mapping
 from pathlib import Path
 from types import MappingProxyType
@@ -9,10 +10,13 @@ from typing import Any
 from features.errors import FeaturesError
 from features.pipeline.jobs.killed_jobs import describe_killed_jobs
 from features.pipeline.state.plan import Plan
-from features.pipeline.state.receipts import failed_models, failed_videos
+from features.pipeline.state.receipts import failed_models, failed_videos, read_receipts
 from features.pipeline.state.run import Run
 from features.pipeline.steps.reporting.partial_report import only_models_failed, record_failures, write_partial_report
-from features.utils.text.formatting import format_count
+from features.utils.text.formatting import format_count, format_size, printable
+
+# (step, what its receipts count, what it stores)
+_STEP_RESULTS = (("train", "model", "{}"), ("score", "model", "the scores of {}"), ("evaluate", "evaluation", "{}"))
 
 
 def earlier_failures(run: Run, rules: Collection[str]) -> dict[str, str]:
@@ -22,6 +26,27 @@ def earlier_failures(run: Run, rules: Collection[str]) -> dict[str, str]:
     names = [name for name in run.stages.features if name in rules]
     failed = run.select_usable_videos(names, range(len(run.videos))).failed
     return {run.videos[row].id: reason for row, reason in failed.items()}
+
+
+def stored_lines(plan: Plan) -> list[str]:
+    """Return a line on what the jobs of a plan have added to the store; none if no job has finished."""
+    receipts = list(read_receipts(plan.folder))
+    if not receipts:
+        return []
+
+    counts: Counter[str] = Counter()
+    sizes: Counter[str] = Counter()
+    for receipt in receipts:
+        counts[receipt.rule] += len(receipt.computed)
+        sizes[receipt.rule] += receipt.bytes
+
+    parts = [
+        f"{name} of {format_count(counts[name], 'video')} ({format_size(sizes[name])})"
+        for name in plan.stages.features
+        if counts[name]
+    ]
+    parts += [text.format(format_count(counts[rule], noun)) for rule, noun, text in _STEP_RESULTS if counts[rule]]
+    return [printable(f"stored {', '.join(parts) or 'no new artifacts'} in {plan.config.store[0].absolute()}")]
 
 
 def exit_on_failures(plan: Plan, earlier: Mapping[str, str] = MappingProxyType({})) -> None:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from features.cluster.rule_names import STEP_RULES, job_rule
 from features.pipeline.planning.job_dependencies import Dependencies, JobId
-from features.pipeline.planning.target_receipts import STEP_KINDS
+from features.pipeline.planning.targets import STEP_KINDS
 from features.pipeline.snakemake.embedding import Import
 from features.pipeline.snakemake.stored_work import jobs_from, with_stored_work
 from features.pipeline.state.plan import Plan

@@ -1,7 +1,7 @@
 """Snakemake's settings that conflict with a store that decides what is computed."""
 
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from functools import partial
 from typing import Any
 
@@ -24,10 +24,23 @@ def drop_metadata_without_chmod(run: Any) -> None:
         run.execution_settings.keep_metadata = False
 
 
-def forces_stored_results(settings: Any, report: str, dry: bool) -> bool:
-    """Return whether Snakemake's DAG settings force anything but the report."""
-    forced = {*settings.forcerun, *(settings.targets or {"all"} if settings.forcetargets else ())}
-    return bool((settings.forceall and not dry) or forced - {"report", report})
+def forces_stored_results(settings: Any, rules: Collection[str], dry: bool) -> bool:
+    """Return whether Snakemake's DAG settings force any of the pipeline's `rules` but the report."""
+    targets = {*settings.targets} or {"all"}
+    if settings.forceall and not dry and targets <= {*rules}:
+        return True
+    forced = {*settings.forcerun, *(targets if settings.forcetargets else ())}
+    return not (forced - {"report"}).isdisjoint(rules)
+
+
+def ignore_changed_inputs(run: Any, output: str) -> None:
+    """Keep Snakemake from running the job of an output only because it has other inputs than last time."""
+    input_changed = run.persistence.input_changed
+
+    def changed_unless_ignored(job: Any, file: Any = None) -> Any:
+        return () if file is None and output in job.output else input_changed(job, file)
+
+    run.persistence.input_changed = changed_unless_ignored
 
 
 def complete_rule_graph(run: Any) -> None:

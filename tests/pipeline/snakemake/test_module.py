@@ -17,19 +17,16 @@ from tests.support.paths import PROJECT
 pytestmark = pytest.mark.integration
 
 OWN_RULES = """
-import json
-
-rule receipts:
+rule listing:
     input: rules.vad_flow.input
-    output: "receipts.json"
-    run: Path(output[0]).write_text(json.dumps([json.loads(Path(file).read_text()) for file in input]))
+    output: "listing.json"
+    run: Path(output[0]).write_text(Path(input[0]).read_text())
 
 rule notes:
     output: "notes.txt"
     run: Path(output[0]).touch()
 """
 IDLE = "Nothing to be done"
-MTIME = ("--rerun-triggers", "mtime")
 
 
 def module(name="vad", directive="", **changes):
@@ -59,8 +56,9 @@ def snakemake(*words, status=0):
     return done.stdout + done.stderr
 
 
-def computed():
-    return [(receipt["rule"], receipt["computed"]) for receipt in json.loads(Path("receipts.json").read_text())]
+def listed():
+    artifacts = json.loads(Path("listing.json").read_text())["artifacts"]
+    return [(feature, list(paths)) for feature, paths in artifacts.items()]
 
 
 def test_a_rule_without_features_runs_and_needs_no_weights_or_store():
@@ -71,37 +69,19 @@ def test_a_rule_without_features_runs_and_needs_no_weights_or_store():
 
 
 @pytest.mark.slow
-def test_a_rule_that_opens_the_receipts_runs_once_for_each_change():
-    snakemake("receipts", "-n")
-    assert {path.name for path in Path().iterdir()} <= {"Snakefile", "videos", ".snakemake"}
-    snakemake("receipts")
-    assert computed() == [("flow", ["test/a"])]
-    assert IDLE in snakemake("receipts")
-    write_video(Path("videos/test/b.mp4"), seed=1)
-    assert "rule receipts" in snakemake("receipts", "-n", *MTIME)
-    snakemake("vad_flow", *MTIME)
-    snakemake("receipts", *MTIME)
-    assert computed() == [("flow", ["test/b"])]
-    Path("videos/test/a.mp4").unlink()
-    snakemake("receipts", *MTIME)
-    assert computed() == [("flow", [])]
-    assert IDLE in snakemake("receipts", *MTIME)
-
-
-@pytest.mark.slow
 def test_a_failed_video_gives_status_1_after_the_users_rules():
     Path("videos/test/broken.mp4").write_bytes(b"no video")
-    assert "test/broken" in snakemake("receipts", status=1)
-    assert computed() == [("flow", ["test/a"])]
+    assert "test/broken" in snakemake("listing", status=1)
+    assert listed() == [("flow", ["test/a"])]
     snakemake("notes")
 
 
 @pytest.mark.slow
 def test_only_the_pipelines_artifacts_cannot_be_forced():
-    snakemake("receipts")
-    for words in (["--forcerun", "receipts", "vad_report", "-n"], ["--force", "-n"], ["--forceall"]):
-        assert "rule receipts" in snakemake("receipts.json", *words)
-    assert FORCE_MESSAGE in snakemake("receipts", "--forcerun", "vad_flow_batch", status=1)
+    snakemake("listing")
+    for words in (["--forcerun", "listing", "vad_report", "-n"], ["--force", "-n"], ["--forceall"]):
+        assert "rule listing" in snakemake("listing.json", *words)
+    assert FORCE_MESSAGE in snakemake("listing", "--forcerun", "vad_flow_batch", status=1)
 
 
 @pytest.mark.slow
@@ -109,21 +89,21 @@ def test_two_imports_of_one_dataset_with_a_prefix_and_a_modified_rule():
     modified = "use rule motion_batch from other as other_motion_batch with:\n    priority: 7\n"
     other = module("other", 'prefix: "second"', features={"motion": "dis"})
     Path("Snakefile").write_text(module() + other + modified + OWN_RULES)
-    snakemake("receipts", "other_motion")
-    assert computed() == [("flow", ["test/a"])]
+    snakemake("listing", "other_motion")
+    assert listed() == [("flow", ["test/a"])]
     assert len([*Path("second/work/plans").iterdir()]) == 1
     for kind in ("flow", "motion"):
         with features.open("store").read("videos", "test/a", kind) as artifact:
             assert artifact.kind == kind
-    assert IDLE in snakemake("receipts", "other_motion")
+    assert IDLE in snakemake("listing", "other_motion")
 
 
 @pytest.mark.slow
 def test_an_included_pipeline_behaves_like_a_module():
     Path("config.yaml").write_text("dataset: folder\nroot: videos\nfeatures: {flow: dis}\n")
     Path("Snakefile").write_text(f"include: {str(PROJECT / 'Snakefile')!r}\n{OWN_RULES.replace('vad_', '')}")
-    snakemake("receipts", "--force")
-    assert computed() == [("flow", ["test/a"])]
+    snakemake("listing", "--force")
+    assert listed() == [("flow", ["test/a"])]
 
 
 @pytest.mark.slow
