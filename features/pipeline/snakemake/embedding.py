@@ -86,22 +86,24 @@ class Import:
         forced = {*settings.forcerun, *(targets if settings.forcetargets else ())}
         return any(files.get(name, "") not in ("", "rules/report.smk") for name in forced)
 
-    def around_real_run(self, before: Callable[[Any], None], after: Callable[[], None]) -> None:
-        """Call `before` with the `executor_plugin` and `executor_settings` of a real run, and `after` if it succeeds.
 
-        Snakemake ignores a module's handlers, and calls no input function of rules that the targets do not need.
-        """
-        execute = self.run.execute
+def around_real_run(run: Any, before: Callable[[Any], None], after: Callable[[], None] | None = None) -> None:
+    """Call `before` with the `executor_plugin` and `executor_settings` of a real run, and `after` if it succeeds.
 
-        def execute_between_hooks(**options: Any) -> Any:
-            if options["executor_plugin"].common_settings.dryrun_exec:
-                return execute(**options)
-            before(SimpleNamespace(**options))
-            result = execute(**options)
+    Snakemake ignores a module's handlers, and calls no input function of rules that the targets do not need.
+    """
+    execute = run.execute
+
+    def execute_between_hooks(**options: Any) -> Any:
+        if options["executor_plugin"].common_settings.dryrun_exec:
+            return execute(**options)
+        before(SimpleNamespace(**options))
+        result = execute(**options)
+        if after:
             after()
-            return result
+        return result
 
-        self.run.execute = execute_between_hooks
+    run.execute = execute_between_hooks
 
 
 def current_import(run: Any, config: Mapping[str, Any]) -> Import | None:

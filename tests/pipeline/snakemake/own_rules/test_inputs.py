@@ -185,3 +185,11 @@ def test_a_test_video_changes_the_scores_but_not_the_model(tmp_path: Path) -> No
     assert project.run(*targets) == []
     project.add("test/c", seed=3)
     assert project.run(*targets) == ["evaluate", "score"]
+
+
+def test_a_rule_in_a_copy_need_not_read_any_feature(tmp_path: Path) -> None:
+    rules = 'rule names:\n    output: "names.txt"\n    run: Path(output[0]).write_text(" ".join(PIPELINE.videos))\n'
+    project = two_videos(Project(tmp_path, "copy", rules))
+    project.run("names")
+    assert project.read("names.txt") == "a b"
+    assert not (tmp_path / "store").exists()
