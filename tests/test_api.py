@@ -13,7 +13,7 @@ import features
 from tests.support.paths import PROJECT
 
 PUBLIC_MODULES = ("features", "features.torch", "features.errors", "features.plugin")
-READING_API = ("open", "compute", "run", "RunResult", "Library", "Artifact", "LazyArray", "Table", "Scores")
+READING_API = ("open", "read", "compute", "run", "RunResult", "Library", "Artifact", "LazyArray", "Table", "Scores")
 
 
 def test_the_top_level_exports_are_listed_and_resolve():
