@@ -108,7 +108,9 @@ def summary(*options):
 
 
 def table_and_reasons(text):
-    return re.split(r"\n.* needed, ", text)[0]
+    """Return the text up to the disk space, without the jobs' requests, which only Snakemake knows."""
+    table = re.split(r"\n.* needed, ", text)[0]
+    return re.sub(r"( +GPUs .*| +\d+ +\d+ +\d+ MB +\d+ min)$", "", table, flags=re.MULTILINE)
 
 
 @pytest.mark.parametrize("options", [LOCAL, pytest.param(SLURM, marks=pytest.mark.slow)])

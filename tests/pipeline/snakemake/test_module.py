@@ -95,7 +95,8 @@ def test_two_imports_of_one_dataset_with_a_prefix_and_a_modified_rule():
     for kind in ("flow", "motion"):
         with features.open("store").read("videos", "test/a", kind) as artifact:
             assert artifact.kind == kind
-    assert IDLE in snakemake("listing", "other_motion")
+    assert IDLE in snakemake("listing")
+    assert "other_motion_batch" not in snakemake("other_motion", "-n")
 
 
 @pytest.mark.slow

@@ -7,6 +7,7 @@ from functools import cache
 from typing import Any
 
 from features.pipeline.snakemake.notes import print_notes
+from features.store.pointers import Pointer, format_pointer, load_pointer
 from features.utils.text.formatting import printable
 
 _FAILURE_FLAG = "features_failure"
@@ -36,8 +37,29 @@ def _patch_rule_proxy() -> None:
     RuleProxy.input = property(offered_input)
 
 
-def assume_file(snakemake: Any, path: str, content: bytes, modified: float) -> None:
-    """Put a file into Snakemake's cache, which may have listed the folder already. It need not exist."""
+@cache
+def compare_pointers_by_key() -> None:
+    """Make a pointer's checksum that of its key. Snakemake ignores a newer input if its checksum is unchanged."""
+    from snakemake.io import _IOFile
+
+    checksum = _IOFile.checksum
+
+    async def checksum_of_key(file: Any, *arguments: Any, **options: Any) -> Any:
+        files = file.rule.workflow.iocache
+        is_assumed = files.active and file in files.checksum
+        if not is_assumed and (pointer := load_pointer(file)):
+            return _checksum(pointer)
+        return await checksum(file, *arguments, **options)
+
+    _IOFile.checksum = checksum_of_key
+
+
+def _checksum(pointer: Pointer) -> str:
+    return f"sha256:{hashlib.sha256(ascii(pointer['key']).encode()).hexdigest()}"
+
+
+def assume_pointer(snakemake: Any, path: str, pointer: Pointer, modified: float) -> None:
+    """Put a pointer into Snakemake's cache, which may have listed the folder already. It need not exist."""
     from snakemake_interface_storage_plugins.io import Mtime
 
     files = snakemake.iocache
@@ -45,8 +67,8 @@ def assume_file(snakemake: Any, path: str, content: bytes, modified: float) -> N
         _patch_fifo_check()
         files.exists_local[path] = True
         files.mtime[path] = Mtime(local=modified)
-        files.size[path] = len(content)
-        files.checksum[path] = f"sha256:{hashlib.sha256(content).hexdigest()}"
+        files.size[path] = len(format_pointer(pointer))
+        files.checksum[path] = _checksum(pointer)
 
 
 @cache

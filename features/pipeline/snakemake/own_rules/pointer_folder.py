@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from features.pipeline.snakemake.notes import print_notes
-from features.pipeline.snakemake.own_rules.hooks import assume_file
+from features.pipeline.snakemake.own_rules.hooks import assume_pointer, compare_pointers_by_key
 from features.store.pointers import SUFFIX, Pointer, format_pointer, load_pointer
 from features.utils.files.atomic import atomic_write, file_lock, make_folder
 
@@ -35,6 +35,7 @@ def lock_pointers(work: Path, owner: str) -> Iterator[None]:
 
 def update_pointer(snakemake: Any, path: str, pointer: Pointer, dry: bool) -> None:
     """Write a pointer unless it is current. A dry run only lets Snakemake assume that it was written."""
+    compare_pointers_by_key()
     former = load_pointer(path)
     if former == pointer:
         return
@@ -42,11 +43,10 @@ def update_pointer(snakemake: Any, path: str, pointer: Pointer, dry: bool) -> No
     # If only the artifact's location has changed, no job is due.
     has_moved = former is not None and former["key"] == pointer["key"]
     modified = Path(path).stat().st_mtime if has_moved else None
-    text = format_pointer(pointer)
     if not dry:
         with atomic_write(Path(path)) as temporary:
-            temporary.write_text(text, encoding="ascii")
+            temporary.write_text(format_pointer(pointer), encoding="ascii")
             if modified is not None:
                 os.utime(temporary, (modified, modified))
         modified = Path(path).stat().st_mtime
-    assume_file(snakemake, path, text.encode(), time.time() if modified is None else modified)
+    assume_pointer(snakemake, path, pointer, time.time() if modified is None else modified)

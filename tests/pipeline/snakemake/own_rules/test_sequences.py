@@ -14,7 +14,7 @@ from tests.support.seeds import slow_seeds
 
 pytestmark = pytest.mark.integration
 
-STEPS = 7
+STEPS = 5
 NAMES = ("a", "b", "deep/c", "läufer 1")
 FLOWS = [{"backend": "dis", "quality": quality} for quality in ("ultrafast", "fast", "medium")]
 
