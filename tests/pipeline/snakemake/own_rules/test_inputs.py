@@ -157,7 +157,8 @@ def test_neither_the_place_of_an_artifact_nor_a_damaged_pointer_matters(tmp_path
     assert Path(features.read(pointer).address).is_relative_to(tmp_path / "lab")
 
     pointer.write_text("written by a script")
-    assert project.run("table") == jobs_of("a")
+    assert project.run("table") == []
+    assert features.read(pointer).key in project.read("out/speed/a.txt")
     pointer.unlink()
     assert run_as_announced(project, "table") == []
     assert project.snapshot("lab") == reused
