@@ -15,7 +15,13 @@ from features.pipeline.planning.run_loader import open_batch_run, open_job_run
 from features.pipeline.planning.targets import target_pointer, video_pointers, wait_for_features
 from features.pipeline.snakemake.invocation import Invocation
 from features.pipeline.snakemake.job_resources import JobResources
-from features.pipeline.snakemake.own_rules.hooks import add_target, as_checkpoint, as_failure, has_finished
+from features.pipeline.snakemake.own_rules.hooks import (
+    add_target,
+    as_checkpoint,
+    as_failure,
+    compare_pointers_by_key,
+    has_finished,
+)
 from features.pipeline.snakemake.own_rules.pointer_folder import lock_pointers, pointer_path, update_pointer
 from features.pipeline.snakemake.own_rules.wildcards import wildcard_value
 from features.pipeline.state.manifest import stored_manifest
@@ -63,6 +69,7 @@ class PointerInputs(PointerPaths):
         self._snakemake = snakemake
         self._invocation = invocation
         self._run = invocation.draft.run
+        compare_pointers_by_key()
 
         self._is_locked = False
         self._batches: dict[str, dict[int, str]] = {}  # feature -> row -> ID of the batch that computes it

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from features.pipeline.snakemake.notes import print_notes
-from features.pipeline.snakemake.own_rules.hooks import assume_pointer, compare_pointers_by_key
+from features.pipeline.snakemake.own_rules.hooks import assume_pointer
 from features.store.pointers import SUFFIX, Pointer, format_pointer, load_pointer
 from features.utils.files.atomic import atomic_write, file_lock, make_folder
 
@@ -35,7 +35,6 @@ def lock_pointers(work: Path, owner: str) -> Iterator[None]:
 
 def update_pointer(snakemake: Any, path: str, pointer: Pointer, dry: bool) -> None:
     """Write a pointer unless it is current. A dry run only lets Snakemake assume that it was written."""
-    compare_pointers_by_key()
     former = load_pointer(path)
     if former == pointer:
         return

@@ -163,7 +163,8 @@ def test_neither_the_place_of_an_artifact_nor_a_damaged_pointer_matters(tmp_path
     assert run_as_announced(project, "table") == []
     assert project.snapshot("lab") == reused
 
-    project.config["store"] = ["store"]  # now the flow is missing, and gets the same keys again
+    for artifact in tmp_path.glob("lab/objects/*/*"):  # as by `gc`; the flow then gets the same keys again
+        artifact.unlink()
     assert run_as_announced(project, "table") == []
     assert "stored flow of 2 videos" in project.output
 
