@@ -1,49 +1,41 @@
-"""The folder in which `score` runs: the one that the training has left, with the user's own programs."""
+"""The folder in which `score` runs: the one that the training has left, with the files that only `score` needs."""
 
 import os
 import shutil
+import stat
 from collections.abc import Collection
 from pathlib import Path
 
 from features.exchange.export.trainers.jobs.files.archive import CODE, OUT, extract_files, restore_times
-from features.pipeline.jobs.job_logging import LOGGER
 from features.store.artifact import Artifact
 from features.utils.files.atomic import make_folder, remove_path
 
-# A store never chooses what is run, so `score` gets such files of the code only from the user's folder.
-_PROGRAM_SUFFIXES = (".py", ".pyc", ".so", ".sh")
-
 
 def restore_training(model: Artifact, folder: Path, own: Path, score_code: Collection[str], program: str) -> None:
-    """Write a training's files, and move in the programs of `own`, a fresh copy of the code.
+    """Write a training's files, and move in the others of `own`, a fresh copy of the code.
+
+    The model's key covers the files that the training got, so those that it has left alone equal the user's.
 
     score_code  the files that the training did not get. If it has saved one of these names, that stays
-    program     the first word of the command, which is a program whatever its suffix
+    program     the first word of the command
     """
     members = extract_files(model, folder)
     code = folder / CODE
     make_folder(code)
     make_folder(folder / OUT)
 
-    def is_program(name: str) -> bool:
-        return name.endswith(_PROGRAM_SUFFIXES) or name == os.path.normpath(program)
-
-    for name in filter(is_program, _list_files(code)):
-        (code / name).unlink()
-    for name in _list_files(own):
-        if is_program(name) or (name in score_code and not os.path.lexists(code / name)):
+    _allow_execution(own, code, program)
+    for name in score_code:
+        if not os.path.lexists(code / name):
             _move_in(own, code, name)
-
-    for name in _list_files(code):
-        if (code / name).is_symlink() and _leads_to_programs(code / name):
-            LOGGER.warning("'score' does not get the link %s in the code, since Python could import from it", name)
-            (code / name).unlink()
     restore_times(members, folder)
 
 
-def _list_files(folder: Path) -> list[str]:
-    """List all but the folders. A link to one counts as a file."""
-    return [str((parent / name).relative_to(folder)) for parent, _, names in folder.walk() for name in names]
+def _allow_execution(own: Path, code: Path, program: str) -> None:
+    """No key covers permissions, so the user may have made the program executable since the training."""
+    stored = code / program
+    if stored.is_file() and os.access(own / program, os.X_OK) and not os.access(stored, os.X_OK):
+        stored.chmod(stored.stat().st_mode | stat.S_IXUSR)
 
 
 def _move_in(own: Path, code: Path, name: str) -> None:
@@ -54,15 +46,3 @@ def _move_in(own: Path, code: Path, name: str) -> None:
             make_folder(code / parent)
     remove_path(code / name)
     shutil.move(own / name, code / name)
-
-
-def _leads_to_programs(link: Path) -> bool:
-    """Return whether a link leads to a folder with programs. Named `numpy`, it would have them run."""
-    seen = set()
-    for parent, folders, names in os.walk(link, followlinks=True):
-        if (resolved := os.path.realpath(parent)) in seen:
-            folders.clear()
-        seen.add(resolved)
-        if any(name.endswith(_PROGRAM_SUFFIXES) for name in names):
-            return True
-    return False

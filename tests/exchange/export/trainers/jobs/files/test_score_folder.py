@@ -1,4 +1,4 @@
-"""`score` and `export outputs` get a training's folder as it was left, and a store chooses nothing that runs."""
+"""`score` and `export outputs` get a training's folder as it was left, and nothing is written outside it."""
 
 import io
 import json
@@ -133,26 +133,22 @@ def test_what_leads_elsewhere_is_left_out_and_reported(training):
     assert not [*training.restore()[1].iterdir()]
 
 
-def test_programs_come_only_from_the_users_folder(training, caplog):
+def test_only_what_the_training_has_left_alone_comes_from_the_users_folder(training):
     (training.top / "own/lib").mkdir()
-    for name in ("lib/net.py", "run", "prompts.txt", "best.pt"):
+    for name in ("lib/net.py", "prompts.txt", "best.pt", "fitted.py"):
         (training.top / "own" / name).write_text("mine")
-    (training.out / "package").mkdir()
-    for path in (
-        training.out / "package/__init__.py",
-        *(training.code / name for name in ("main.py", "new.py", "run", "best.pt")),
-    ):
-        path.write_text("stored")
-    (training.code / "numpy").symlink_to("../out/package")
-    (training.code / "lib").symlink_to("../out/package")
+    (training.top / "own/main.py").chmod(0o755)
+    for name in ("params.py", "new.py", "best.pt", "fitted.py"):
+        (training.code / name).write_text("trained")
+    (training.code / "saved/setup.sh").unlink()
     training.save()
 
-    code, out = training.restore(score_code=["prompts.txt", "best.pt"], program="./run")
+    code, _ = training.restore(score_code=["lib/net.py", "prompts.txt", "best.pt", "fitted.py"], program="./main.py")
     files = {str(path.relative_to(code)): path.read_text() for path in trees.list_paths([code]) if path.is_file()}
-    mine = dict.fromkeys(["main.py", "lib/net.py", "run", "prompts.txt"], "mine")
-    assert files == {name: name for name in trees.TRACKED} | mine | {"best.pt": "stored"}
-    assert not (code / "numpy").exists() and "the link numpy" in caplog.text
-    assert [path.name for path in (out / "package").iterdir()] == ["__init__.py"]
+    tracked = {name: name for name in trees.TRACKED if name != "saved/setup.sh"}
+    mine = dict.fromkeys(["main.py", "lib/net.py", "prompts.txt"], "mine")
+    assert files == tracked | mine | dict.fromkeys(["params.py", "new.py", "best.pt", "fitted.py"], "trained")
+    assert os.access(code / "main.py", os.X_OK)
 
 
 @pytest.mark.parametrize("link", [os.symlink, os.link])
