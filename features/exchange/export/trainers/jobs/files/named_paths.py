@@ -4,21 +4,23 @@ They are inputs, apart from what the script writes there itself. No plan can kno
 it. From then on, the path keeps the digest that it had before, until someone else changes it.
 """
 
+import glob
 import json
 import os
 import tempfile
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 
 from features.errors import UserCodeError
-from features.exchange.export.trainers.jobs.files.job_writes import Signatures, WriteRecords, Writes
+from features.exchange.export.trainers.jobs.files.job_writes import Signatures, WriteMode, WriteRecords, Writes
 from features.pipeline.jobs.job_logging import LOGGER
 from features.store.digest import digest
 from features.user_code.running.opened_files import MAX_SMALL_FILES, content_digest, files_in
 from features.utils.files.atomic import write_text
 from features.utils.files.hashing import cached_sha256
+from features.utils.text.layout import MAX_LISTED, join_first
 
 # Every plan reads a folder. Of a larger one, such as a dataset, it takes only the names, sizes and times.
 _MAX_HASHED_BYTES = 2**32
@@ -43,7 +45,7 @@ def is_location(path: Path, own_folders: Sequence[Path]) -> bool:
 
 def input_digest(named: NamedPath, records: WriteRecords | None) -> str:
     """Return what a path adds to a key; "" if it has no files. Raises OSError for a named file that cannot be read."""
-    files = _signatures(named.path)
+    files = read_signatures(named.path)
     if records and (writes := records.read(named.path)).left:
         kept = records.kept_digest(*named, _digest_of_others(named.path, files, writes))
         if kept is not None:
@@ -51,14 +53,22 @@ def input_digest(named: NamedPath, records: WriteRecords | None) -> str:
     return _digest_files(named.path, files)
 
 
-def _signatures(path: Path) -> Signatures:
+def read_signatures(path: Path) -> Signatures:
+    """Describe the files that a path stands for."""
     signatures = {}
-    for file in files_in(path) if os.path.exists(path) else ():  # noqa: PTH110  # it never raises
+    for file in _list_files(path):
         with suppress(FileNotFoundError):  # a job has just deleted it
             if file.is_file():
                 status = file.stat()
                 signatures[str(file)] = [status.st_size, status.st_mtime_ns]
     return signatures
+
+
+def _list_files(path: Path) -> list[Path]:
+    """A path that does not exist stands for `NAME.*`, as that of a TensorFlow checkpoint does."""
+    if os.path.exists(path):  # noqa: PTH110  # it never raises
+        return files_in(path)
+    return sorted(path.parent.glob(f"{glob.escape(path.name)}.*"))
 
 
 def _digest_files(path: Path, files: Signatures) -> str:
@@ -82,7 +92,7 @@ def save_planned(named: NamedPath, planned: str, plan_folder: Path) -> None:
     """Note a path's digest and files for the plan's jobs, which must tell each other's writes from an edit."""
     file = _planned_file(named, plan_folder)
     if not file.exists():
-        write_text(file, json.dumps([planned, _signatures(named.path)]))
+        write_text(file, json.dumps([planned, read_signatures(named.path)]))
 
 
 def _planned_file(named: NamedPath, plan_folder: Path) -> Path:
@@ -98,14 +108,16 @@ class WatchedPath:
 
     planned   its digest in the job's key
     is_input  whether the job's own command names it. Otherwise only the entry's other command does
+    written   each file that the command has written, and how, once it has ended
     """
 
     def __init__(self, named: NamedPath, is_input: bool, plan_folder: Path, records: WriteRecords) -> None:
         self.path = named.path
         self.is_input = is_input
+        self.written: dict[str, WriteMode] = {}
         self._named = named
         self._records = records
-        self._at_start = _signatures(named.path)
+        self._at_start = read_signatures(named.path)
         try:
             self.planned, self._at_plan = json.loads(_planned_file(named, plan_folder).read_bytes())
         except FileNotFoundError:
@@ -118,17 +130,20 @@ class WatchedPath:
         if self.is_input and not self._is_as_planned and not self._has_only_writes_of_jobs(self._at_start):
             raise self._changed_error()
 
-    def record(self, opened: Collection[str]) -> bool:
+    def record(self, opened: Mapping[str, WriteMode]) -> bool:
         """Record what the command has written here, given the files that its Python has `opened`; False if nothing."""
-        files = _signatures(self.path)
+        files = read_signatures(self.path)
         writes = self._records.read(self.path)
         changed = _changed_files(self._at_start, files)
         by_jobs = self._written_by_jobs(_changed_files(self._at_plan, files), writes, may_be_new=True)
         real = {file: os.path.realpath(file) for file in changed & by_jobs}
         # Only Python's writes show their author. For any other, it is enough that no one else has created the file.
-        if not any(each in opened or each not in writes.opened for each in real.values()):
+        own = [file for file, each in real.items() if each in opened or each not in writes.opened]
+        if not own:
             return False
 
+        self.written = {file: opened.get(real[file], "unseen") for file in own}
+        self._warn_of_assumed(files, writes)
         left = {file: files[file] for file in by_jobs if file in files}
         self._records.add(self.path, left, set(real.values()).intersection(opened))
         is_edited = bool(changed - by_jobs) or not (self._is_as_planned or self._has_only_writes_of_jobs(files))
@@ -137,11 +152,22 @@ class WatchedPath:
             self._records.keep_digest(*self._named, others, self.planned)
         return True
 
+    def _warn_of_assumed(self, files: Signatures, writes: Writes) -> None:
+        """Name the new files without a known author. `torch.save` leaves no more trace than a colleague's `cp`."""
+        known = {file for file, *_ in writes.left}
+        unseen = {file for file, how in self.written.items() if how == "unseen"}
+        if assumed := sorted(unseen.intersection(files) - known):
+            LOGGER.warning(
+                "files that appeared while the script ran count as its output: %s; touch any input among them, "
+                "and run again",
+                join_first(assumed, MAX_LISTED),
+            )
+
     def check_result(self, has_written: bool) -> None:
         """Raise UserCodeError if the command has read other jobs' output in place of what its key covers."""
         if not (self._is_as_planned or has_written):
             raise self._changed_error()
-        has_changed = _signatures(self.path) != self._at_start
+        has_changed = read_signatures(self.path) != self._at_start
         if has_changed and input_digest(self._named, self._records) != self.planned:
             advice = "if the script writes it, delete it once or name a path in {out}"
             LOGGER.warning("%s has changed, so the next run starts the script again; %s", self.path, advice)

@@ -60,6 +60,28 @@ def test_what_changes_a_folder(shared, monkeypatch, change, counts, counts_if_la
     assert (input_digest(NamedPath(shared, ""), None) != before) == (counts_if_large if is_large else counts)
 
 
+def test_a_path_that_does_not_exist_stands_for_the_files_with_its_name_and_a_suffix(shared):
+    named = NamedPath(shared / "[1].ckpt", "")
+    digests = []
+    for name, text in [("[1].ckpt2", "a"), ("[1].ckpt.data", "a"), ("[1].ckpt.data", "bb"), ("[1].ckpt.index", "a")]:
+        (shared / name).write_text(text)
+        digests.append(input_digest(named, None))
+    assert digests[0] == "" and len(set(digests)) == 4
+
+
+def test_a_file_that_appears_during_a_job_is_named_and_counts_once_touched(shared, tmp_path, caplog):
+    records = WriteRecords(tmp_path / "store")
+    named = NamedPath(shared, "")
+    planned = input_digest(named, records)
+    save_planned(named, planned, tmp_path / "plan")
+    with recording_writes({shared: WatchedPath(named, True, tmp_path / "plan", records)}, records):
+        (shared / "newer.pt").write_text("a colleague's")
+    assert f"{shared}/newer.pt; touch any input" in caplog.text
+    assert input_digest(named, records) == planned
+    os.utime(shared / "newer.pt", (5, 5))
+    assert input_digest(named, records) != planned
+
+
 @pytest.mark.parametrize("first_to_end", [0, 1])
 @pytest.mark.parametrize("logs", [("shared.log", "shared.log"), ("first.log", "second.log")])
 def test_jobs_that_overlap_keep_their_keys(shared, tmp_path, logs, first_to_end):
@@ -93,9 +115,10 @@ def test_jobs_that_overlap_keep_their_keys(shared, tmp_path, logs, first_to_end)
         ("train.log", True, APPEND.format(NAMED)),
         ("log.json", True, "open(sys.argv[4], 'w').write('the same text')"),
         ("train.log", False, BY_SHELL.format(NAMED)),
+        ("net", False, APPEND.format(NAMED + " + '.pt'")),
         ("logs", False, f"os.makedirs({NAMED}, exist_ok=True); {APPEND.format(OWN_FILE)}"),
     ],
-    ids=["new", "existing", "with a config's suffix", "not by Python", "a folder"],
+    ids=["new", "existing", "with a config's suffix", "not by Python", "a prefix", "a folder"],
 )
 def test_a_log_that_seeds_and_grid_points_share_trains_nothing_again(project, shared, monkeypatch, name, exists, deed):
     monkeypatch.setenv("DEED", deed)
@@ -122,6 +145,15 @@ def test_weights_in_a_folder_count_also_beside_a_log(project, shared, monkeypatc
     with pytest.raises(UserCodeError, match="shared has changed since the plan"):
         do_all(plan)
     assert not project.starts()
+
+
+@pytest.mark.integration
+def test_a_checkpoint_that_is_named_by_its_prefix_counts(project, shared):
+    counts = []
+    for weights in ("first", "first", "other"):
+        (shared / "net.pt").write_text(weights)
+        counts.append(trainings(project, naming(shared / "net")))
+    assert counts == [1, 0, 1]
 
 
 @pytest.mark.integration
