@@ -39,20 +39,22 @@ def check_out(folder: Path, commit: str, target: Path) -> None:
 
     Unlike reading the objects, a checkout applies Git LFS and the line endings, so it equals a clean working copy.
     """
-    name, problem = run_git(folder, ["rev-parse", "--verify", "--end-of-options", f"{commit}^{{commit}}"])
+    existing = next(each for each in (folder, *folder.parents) if each.is_dir())
+    name, problem = run_git(existing, ["rev-parse", "--verify", "--end-of-options", f"{commit}^{{commit}}"])
     if "Needed a single revision" in problem:
         raise ConfigError(f"{folder} has no commit or tag {commit!r}; correct 'commit', or fetch it")
     if problem:
         raise ConfigError(f"cannot find {commit!r} in {folder}: {problem}")
 
-    repository = _Repository(Path(_ask(folder, "--absolute-git-dir")), Path(_ask(folder, "--show-toplevel")))
+    repository = _Repository(Path(_ask(existing, "--absolute-git-dir")), Path(_ask(existing, "--show-toplevel")))
+    prefix = _ask(existing, "--show-prefix") + "".join(f"{part}/" for part in folder.relative_to(existing).parts)
     try:
-        _check_out_tree(repository, name.strip(), _ask(folder, "--show-prefix"), target)
+        _check_out_tree(repository, name.strip(), prefix, target)
         _reject_pointers(target)
     except ConfigError as error:
         raise ConfigError(f"cannot check out {commit!r} of {folder}: {error}") from None
     if not any(target.iterdir()):
-        raise ConfigError(f"{folder} has no files at {commit!r}; commit them, and correct 'commit'")
+        raise ConfigError(f"{folder} has no files at {commit!r}; correct 'code', or commit them and correct 'commit'")
 
 
 def _ask(folder: Path, option: str) -> str:
