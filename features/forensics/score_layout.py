@@ -167,8 +167,12 @@ def _is_one_based(scores: Mapping[str, np.ndarray], frames: Mapping[str, int], o
     return False
 
 
+class EqualShortfall(DatasetError):
+    """All videos lack the same number of scores."""
+
+
 def _reject_equal_shortfall(scores: Mapping[str, np.ndarray], frames: Mapping[str, int], options: OptionNames) -> None:
-    """Raise DatasetError if all videos lack the same number of scores, since they may be missing at either end."""
+    """Raise EqualShortfall if all videos lack the same number of scores, since they may be missing at either end."""
     shortfall, *others = {frames[video] - len(row) for video, row in scores.items()}
     if others or shortfall <= 0:
         return
@@ -177,7 +181,7 @@ def _reject_equal_shortfall(scores: Mapping[str, np.ndarray], frames: Mapping[st
     fit = _best_fit(scores, frames)
     are_clip_scores = not fit.mismatches and (fit.layout.each == 1 or constant_within_clips(scores))
     if not are_clip_scores:
-        raise DatasetError(
+        raise EqualShortfall(
             f"each video has {format_count(shortfall, 'score')} fewer than frames; "
             f"{options.verb} {options.start(shortfall)} if they are missing at the start, or {options.unscored_end} "
             "if at the end; scores at another frame rate need labels for the same frames"

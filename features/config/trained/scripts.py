@@ -33,6 +33,11 @@ def with_own_scripts(
                 f"names it; select the model by its config file, as in --model {quote_shell(config)} "
                 f"or learned: {config}"
             )
+        if recorded["parameters"].get("score") and not recorded["parameters"].get("training_code"):
+            raise ConfigError(
+                f"an earlier release has trained the script {label!r}, and stored its files without the times that "
+                f"its 'score' may need; run {config} again, which trains it once more"
+            )
         if (recipe := _find_script(label, unfreeze_recipe(recorded), own)) is None:
             raise ConfigError(
                 f"the code or the entry of the script {label!r} has changed since it was trained; run {config} again, "

@@ -38,12 +38,13 @@ class Difference:
     """One difference between an earlier recipe and the current one.
 
     path         where it is in the recipe; for a file, its name comes last
-    topic        a `value`, a recipe's `version`, a `file`'s content, what is `added` to the key, `missing` weights
+    topic        a `value`, a recipe's `version`, a `file`'s content, what is `added` to the key, `missing` weights,
+                 or a change in a `release`, which the path describes
     before, now  the formatted values; "" for a file
     """
 
     path: Location
-    topic: Literal["value", "version", "file", "added", "missing", "found"]
+    topic: Literal["value", "version", "file", "added", "missing", "found", "release"]
     before: str = ""
     now: str = ""
 
@@ -57,13 +58,15 @@ class Difference:
             return f"{self.path[-1]} is missing, so it cannot be compared"
         if self.topic == "found":
             return f"{self.path[-1]} is now available"
+        if self.topic == "release":
+            return f"an earlier release {self.path[-1]}"
         return f"{self._subject} changed from {self.before} to {self.now}"
 
     def as_contrast(self) -> str:
         """Describe it as a difference from another config."""
         if self.topic == "file":
             return f"{self.path[-1]} differs"
-        if self.topic in ("added", "missing", "found"):
+        if self.topic in ("added", "missing", "found", "release"):
             return self.as_edit()
         return f"{self._subject} is {self.before} there and {self.now} here"
 
@@ -73,6 +76,13 @@ class Difference:
 
 
 _NOW_ISOLATED = Difference(("isolated",), "value", "false", "true")
+_WITHOUT_TIMES = Difference(("stored its files without their times",), "release")
+# A script's parameters that are set automatically, and what a user knows them as.
+_NAMED_BY_COMMANDS = {
+    "named_files": "what 'command' names by an absolute path",
+    "seed_files": "what it names by an absolute path with {seed}",
+    "score_files": "what 'score' names by an absolute path",
+}
 
 
 def feature_differences(before: Any, recipe: FeatureRecipe, earlier_entry: Any, entry: Any) -> list[Difference]:
@@ -106,7 +116,21 @@ def _compare_models(before: Any, current: Any, read_defaults: ReadDefaults) -> l
     if _NOW_ISOLATED in differences:  # it is not an option, so it is named only if nothing else explains the training
         differences.remove(_NOW_ISOLATED)
         differences = differences or [Difference(("the isolation of its folds",), "added")]
+    if earlier["backend"] == current["backend"] == "script":
+        differences = list(_in_terms_of_script(differences, earlier["parameters"]))
     return [replace(each, path=("name",)) if each.path == ("backend",) else _untyped(each) for each in differences]
+
+
+def _in_terms_of_script(differences: Iterable[Difference], earlier: Mapping[str, Any]) -> Iterator[Difference]:
+    """Reword or leave out the values that a script's entry does not have."""
+    for each in differences:
+        name = each.path[0] if each.topic == "value" else ""
+        if name in _NAMED_BY_COMMANDS:
+            yield Difference((_NAMED_BY_COMMANDS[name],), "file" if earlier.get(name) else "added")
+        elif name != "training_code":
+            yield each
+        elif earlier.get("score") and not earlier.get(name):  # otherwise it follows from `score` or `code`
+            yield _WITHOUT_TIMES
 
 
 def _with_declared_defaults(differences: list[Difference], read_defaults: ReadDefaults) -> list[Difference]:

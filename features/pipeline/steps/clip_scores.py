@@ -44,6 +44,12 @@ def read_clip_scores(
     return results
 
 
+def count_clips(run: Run, feature: str, row: int) -> int:
+    """Return the number of rows of a video's clip feature."""
+    with run.store.open("clips", run.keys[feature][row]) as artifact:
+        return len(read_clips(artifact))
+
+
 def _has_frame_count(run: Run, rows: Collection[int], count: int) -> bool:
     """Return whether these videos have `count` frames together: all of them, or the sampled ones."""
     return count in (sum(run.index(row).frames for row in rows), sum(map(run.frames, rows)))

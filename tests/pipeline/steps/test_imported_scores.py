@@ -113,6 +113,11 @@ UNNUMBERED = "table('video,score', [(name, np.sin(n) if n else 'nan') for name i
             "write 4 NaN before each video's scores if they are missing at the start, or NaN after them",
             PADDED + "np.savez(out / 'scores.npz', **padded)",
         ),
+        (
+            "np.savez(out / 'scores.npz', **dict.fromkeys(names, np.arange(7)))",
+            "one score per row of the features fits too, which is ",
+            "np.savez(out / 'scores.npz', **rows)",
+        ),
         ("joined(short)", "write 4 NaN before each video's scores if the first 4", PADDED + "joined(padded)"),
         (
             f"table('video,frame,score', {ONE_SHORT.format(1, 48)})",

@@ -9,10 +9,12 @@ import yaml
 
 from features.config.schema import open_store
 from features.config.trained.loading import load_trained_stages
+from features.config.trained.scripts import with_own_scripts
 from features.errors import ConfigError, UserCodeError
 from features.exchange.export.trainers.jobs.files.archive import ARCHIVE
 from features.live.scorer import live_model
 from features.pipeline.commands import launcher
+from features.pipeline.dry_run.settings import model_differences
 from features.pipeline.estimates.sizes import work_folder_bytes
 from features.pipeline.planning.job_dependencies import Dependencies
 from features.pipeline.planning.run_loader import open_run
@@ -73,7 +75,7 @@ def code(project):
 def steps(project):
     """Return each start's step, its test videos, and the files of features in its `{data}`."""
     starts = project.starts()
-    assert not any(start["has_planted"] for start in starts)
+    assert all(start["has_planted"] == (start["step"] == "test") for start in starts)
     return [(start["step"], start["tested"], start["files"]) for start in starts]
 
 
@@ -89,6 +91,34 @@ def test_edits_reach_neither_waiting_seeds_nor_a_commit(project):
     assert planned(project.run(models=[frozen, OWN]))["train"] == len(project.starts()) == 1
     np.testing.assert_array_equal(frame_scores(project, frozen, "test/fall"), np.arange(48))
     np.testing.assert_array_equal(frame_scores(project, OWN, "test/fall"), 7 + np.arange(48))
+
+
+def test_a_commit_runs_after_its_folder_has_left_the_working_copy(project, code):
+    shutil.copytree(code, "repository/old/steps", ignore=shutil.ignore_patterns(".git"))
+    commit_all(Path("repository"))
+    shutil.rmtree("repository/old")
+    entry = ENTRY | {"code": "repository/old/steps", "commit": "start"}
+    project.run(models=[entry])
+    np.testing.assert_array_equal(frame_scores(project, entry, "test/fall"), EXPECTED)
+    with pytest.raises(ConfigError, match="typo has no files at 'start'; correct 'code'"):
+        project.plan(models=[entry | {"code": "repository/typo"}])
+
+
+def test_messages_on_a_model_of_an_earlier_release_name_the_release(project, code):
+    (stage,) = open_run(project.config(models=[ENTRY])).stages.models
+    recipe = stage.recipe
+    earlier = type(recipe)(**{**recipe._fields, "training_code": None})
+    with pytest.raises(ConfigError, match=r"an earlier release has trained .* run my\.yaml again"):
+        with_own_scripts({"models": {"steps": earlier.frozen()}}, {"steps": recipe}, "hall", "my.yaml")
+
+    def reasons(before):
+        return [each.as_edit() for each in model_differences(before.content(), recipe)]
+
+    assert reasons(earlier) == ["an earlier release stored its files without their times"]
+    assert reasons(type(recipe)(**{**earlier._fields, "score": "", "named_files": (recipe.code,)})) == [
+        'score changed from "" to ./test {data} {out}',
+        "what 'command' names by an absolute path changed",
+    ]
 
 
 def test_a_corrected_test_trains_nothing_and_its_files_are_exported_but_not_published(project, code, capsys):
@@ -110,6 +140,9 @@ def test_a_corrected_test_trains_nothing_and_its_files_are_exported_but_not_publ
     out = Path("outputs/steps/out")
     assert [(out / name).read_text() for name in ("attention.txt", "network.txt")] == ["private", "13"]
     assert (out / "copy").read_text() == str(["main.py", "planted.py", "tracked.txt"])
+    assert all(
+        (out.parent / "code" / name).read_text() == (code / name).read_text() for name in ("evaluate.py", "maps.py")
+    )
 
     for options in ([], ["--portable"]):
         public = f"public{len(options)}"
