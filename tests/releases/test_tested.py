@@ -54,5 +54,7 @@ def test_only_the_script_with_score_trains_again_and_then_finds_its_last_checkpo
 def test_a_model_without_times_scores_no_other_dataset():
     config = json.loads(Path("config.yaml").read_text())
     Path("config.yaml").write_text(json.dumps(config | {"models": config["models"][2:]}))
-    with pytest.raises(ConfigError, match=r"'apart' has changed since it was trained; run config\.yaml again"):
+    with pytest.raises(
+        ConfigError, match=r"an earlier release has trained the script 'apart'.* run config\.yaml again"
+    ):
         load_trained_stages(package.open("store"), "config.yaml")
