@@ -75,7 +75,7 @@ def code(project):
 def steps(project):
     """Return each start's step, its test videos, and the files of features in its `{data}`."""
     starts = project.starts()
-    assert all(start["has_planted"] == (start["step"] == "test") for start in starts)
+    assert not any(start["has_planted"] for start in starts)
     return [(start["step"], start["tested"], start["files"]) for start in starts]
 
 

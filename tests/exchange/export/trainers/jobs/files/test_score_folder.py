@@ -1,4 +1,4 @@
-"""`score` and `export outputs` get a training's folder as it was left, and nothing is written outside it."""
+"""`score` and `export outputs` get a training's folder as it was left, and a store chooses nothing that runs."""
 
 import io
 import json
@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 
 from features.config.stages import ScoresRecipe
-from features.errors import StoreError
+from features.errors import StoreError, UserCodeError
 from features.exchange.export.trainers.jobs.files.archive import ARCHIVE, extract_files, list_tree, store_files
 from features.exchange.export.trainers.jobs.files.score_folder import restore_training
 from features.extract.frames.recipe import FramesRecipe
@@ -133,22 +133,40 @@ def test_what_leads_elsewhere_is_left_out_and_reported(training):
     assert not [*training.restore()[1].iterdir()]
 
 
-def test_only_what_the_training_has_left_alone_comes_from_the_users_folder(training):
+def test_programs_come_only_from_the_users_folder(training, caplog):
     (training.top / "own/lib").mkdir()
-    for name in ("lib/net.py", "prompts.txt", "best.pt", "fitted.py"):
+    for name in ("lib/net.py", "run", "prompts.txt", "best.pt"):
         (training.top / "own" / name).write_text("mine")
-    (training.top / "own/main.py").chmod(0o755)
-    for name in ("params.py", "new.py", "best.pt", "fitted.py"):
-        (training.code / name).write_text("trained")
-    (training.code / "saved/setup.sh").unlink()
+    (training.out / "package").mkdir()
+    for path in (
+        training.out / "package/__init__.py",
+        *(training.code / name for name in ("new.py", "run", "best.pt")),
+    ):
+        path.write_text("stored")
+    (training.code / "numpy").symlink_to("../out/package")
+    (training.code / "lib").symlink_to("../out/package")
     training.save()
 
-    code, _ = training.restore(score_code=["lib/net.py", "prompts.txt", "best.pt", "fitted.py"], program="./main.py")
+    code, out = training.restore(score_code=["lib/net.py", "run", "prompts.txt", "best.pt"], program="./run")
     files = {str(path.relative_to(code)): path.read_text() for path in trees.list_paths([code]) if path.is_file()}
-    tracked = {name: name for name in trees.TRACKED if name != "saved/setup.sh"}
-    mine = dict.fromkeys(["main.py", "lib/net.py", "prompts.txt"], "mine")
-    assert files == tracked | mine | dict.fromkeys(["params.py", "new.py", "best.pt", "fitted.py"], "trained")
-    assert os.access(code / "main.py", os.X_OK)
+    mine = dict.fromkeys(["main.py", "lib/net.py", "run", "prompts.txt"], "mine")
+    assert files == {name: name for name in trees.TRACKED} | mine | {"best.pt": "stored"}
+    assert not (code / "numpy").exists() and "the link numpy" in caplog.text
+    assert [path.name for path in (out / "package").iterdir()] == ["__init__.py"]
+
+
+def test_a_rewritten_program_is_rejected(training):
+    (training.code / "main.py").write_text("fitted")
+    training.save()
+    with pytest.raises(UserCodeError, match=r"rewritten the program main\.py.*as data in \{out\}"):
+        training.restore()
+
+
+def test_a_deleted_program_stays_deleted(training):
+    (training.code / "main.py").unlink()
+    training.save()
+    code, _ = training.restore()
+    assert not (code / "main.py").exists()
 
 
 @pytest.mark.parametrize("link", [os.symlink, os.link])

@@ -6,29 +6,26 @@ import shutil
 import stat
 from pathlib import Path
 
-NAMES = ("epoch_9", "epoch_12", "a b", "é.pt", ".hidden", "long" * 40, "latest", "-x", "fitted.py", "run.sh")
-TRACKED = ("saved/step_9000.npy", "saved/notes.txt", "words.txt", "params.py", "saved/setup.sh")
-RUNNING = ("main.py", "trees.py")
+NAMES = ("epoch_9", "epoch_12", "a b", "é.pt", ".hidden", "long" * 40, "latest", "-x")
+TRACKED = ("saved/step_9000.npy", "saved/notes.txt", "words.txt")
 
 
 def grow(roots, seed):
     """Add, change and delete files, folders and links under `roots`, as a training might."""
     generator = random.Random(seed)
     for _ in range(generator.randrange(20, 60)):
-        paths = [path for path in list_paths(roots) if path.name not in RUNNING]
+        paths = [path for path in list_paths(roots) if path.suffix != ".py"]
         folders = [path for path in paths if path.is_dir() and not path.is_symlink()]
         files = [path for path in paths if path.is_file() and not path.is_symlink()]
         new = generator.choice(folders) / generator.choice(NAMES)
         old = generator.choice(paths)
         action = generator.choice(
-            ["file", "file", "folder", "link", "absolute link", "hard link", "mode", "time", "delete", "edit"]
+            ["file", "file", "folder", "link", "absolute link", "hard link", "mode", "time", "delete"]
         )
         if action == "delete" and old not in roots:
             shutil.rmtree(old) if old in folders else old.unlink()
         elif action == "mode" and not old.is_symlink():
             old.chmod(generator.choice([0o700, 0o755, 0o750] if old in folders else [0o600, 0o755, 0o444, 0o664]))
-        elif action == "edit" and old in files and os.access(old, os.W_OK):
-            old.write_bytes(generator.randbytes(9))
         elif action == "time":
             os.utime(old, ns=(0, generator.randrange(2 * 10**18)), follow_symlinks=False)
         elif not os.path.lexists(new):
@@ -46,7 +43,7 @@ def _create(action, path, target, file, generator):
         path.mkdir()
     elif action == "hard link" and file:
         path.hardlink_to(file)
-    elif action.endswith("link"):
+    elif action.endswith("link") and target.name != "code":  # Python could import from that
         path.symlink_to(target if action == "absolute link" else os.path.relpath(target, path.parent))
     else:
         path.write_bytes(generator.randbytes(generator.choice([0, 1, 512, 70_000])))
