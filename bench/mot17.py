@@ -20,8 +20,6 @@ from bench.support import replay
 from bench.support.machine import save
 from bench.support.mot_metrics import Truth, evaluate_tracks, percent
 from bench.support.quality import parse_data_folder, require_evaluator, run_and_export
-from features.config.schema import read_config_keys
-from features.installation import find_config_file
 
 NAMES = [f"MOT17-{number:02}" for number in (2, 4, 5, 9, 10, 11, 13)]
 TRUTH = "gt/{}-FRCNN/gt/gt.txt"
@@ -34,9 +32,9 @@ UNFILTERED = {"score": 0.1, "min_area": 0, "cover": 1, "clip": False}
 # The settings of config/chain.yaml, for your own `Run`; `score` is the poses' `min_score`. No row uses them, because
 # these detections overstate what the filter costs. `bench.tracked_people` measures it from pixels.
 CHAIN_FILTER = {"score": 0.3, "min_area": 64, "cover": 0.6, "clip": True}
-CHAIN_TRACKER = read_config_keys(find_config_file("chain"))["features"]["tracks"]
 
-BYTETRACK = {"backend": "bytetrack"}
+# The thresholds of the `trackers` library, which the other two trackers have by default.
+BYTETRACK = {"backend": "bytetrack", "track_activation_threshold": 0.7, "high_conf_det_threshold": 0.6}
 BOTSORT = {"backend": "botsort", "camera": "still"}
 TWO_WAY = {"two_way": True}
 TRACKERS = [BYTETRACK, {"backend": "ocsort"}, BOTSORT]

@@ -51,7 +51,10 @@ MOT15_COLUMNS = 10
 DETECTOR = "yolox_nano.onnx"
 SMALL_NETWORKS = ["boxes.preset=yolo-nano", f"poses={POSE_NETWORK}"]
 ALL_BOXES = ["boxes.cover=1", "boxes.clip=false"]
-TRACKER = ["tracks.backend=botsort", "tracks.camera=still", "tracks.two_way=true"]  # as in docs/features/tracks.md
+TRACKER = [  # as in docs/features/tracks.md
+    *("tracks.backend=botsort", "tracks.camera=still", "tracks.two_way=true"),
+    *("tracks.track_activation_threshold=0.5", "tracks.high_conf_det_threshold=0.4"),
+]
 CHANGES = [[], ALL_BOXES, ALL_BOXES + TRACKER, TRACKER]
 
 Keys = dict[str, Any]  # of a config, before validation

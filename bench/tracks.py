@@ -18,6 +18,7 @@ from typing import Any
 import cv2
 import numpy as np
 
+from bench.mot17 import BYTETRACK
 from bench.support.machine import save
 from bench.support.tracking_metrics import TrackingCounts, Trajectories, count_tracking_errors
 from bench.support.two_way_cost import PEOPLE, measure_costs
@@ -30,12 +31,12 @@ from tests.extract.tracks.scenes import FAIR, Pictured, detected, filmed, tracke
 CLIPS = range(1, 7)
 SEEDS = 3
 TRACKERS: dict[str, dict[str, Any]] = {
-    "bytetrack": {"backend": "bytetrack"},
+    "bytetrack": BYTETRACK,
     "ocsort": {"backend": "ocsort"},
     "botsort still": {"backend": "botsort", "camera": "still"},
     "botsort flow": {"backend": "botsort", "camera": "flow"},
     "botsort orb": {"backend": "botsort", "camera": "orb"},
-    "bytetrack buffered": {"backend": "bytetrack", "iou_buffer": 0.5},
+    "bytetrack buffered": BYTETRACK | {"iou_buffer": 0.5},
     "wide-view": read_config_keys(find_config_file("wide-view"))["features"]["tracks"],
 }
 

@@ -25,11 +25,14 @@ from bench.support.reference_people import clip_file
 from bench.support.tracking_metrics import TrackingCounts
 from bench.tracks import print_rows
 from features.datasets.people import NO_TRACK_ID
+from features.extract.tracks.bytetrack import ByteTrackRecipe
 
 SMALL = anomalous.pose_features("chain-small")
 # For settings of your own. No row uses it, because `bench.tracked_people` measures this filter against annotations.
 ALL_BOXES = {"boxes": SMALL["boxes"] | {"cover": 1, "clip": False}}
-OCSORT = {"tracks": {"backend": "ocsort", "high_conf_det_threshold": SMALL["tracks"]["high_conf_det_threshold"]}}
+# The other trackers get the thresholds of `bytetrack`.
+THRESHOLDS = ByteTrackRecipe().model_dump(include={"track_activation_threshold", "high_conf_det_threshold"})
+OCSORT = {"tracks": {"backend": "ocsort", "high_conf_det_threshold": THRESHOLDS["high_conf_det_threshold"]}}
 # Name -> the shipped config, and the features that replace its own.
 PEDESTRIAN_SETTINGS: dict[str, tuple[str, dict[str, Any]]] = {
     "chain-small": ("chain-small", {}),
@@ -37,7 +40,7 @@ PEDESTRIAN_SETTINGS: dict[str, tuple[str, dict[str, Any]]] = {
 }
 FALL_SETTINGS = {
     "falls": ("falls", {}),
-    "falls with botsort": ("falls", {"tracks": SMALL["tracks"] | BOTSORT}),
+    "falls with botsort": ("falls", {"tracks": THRESHOLDS | BOTSORT}),
     "falls with ocsort": ("falls", OCSORT),
 }
 

@@ -9,8 +9,7 @@ features:
   flow: raft
   boxes: {preset: yolo, per_class: true, best_class: true}  # both matter only on UCSD, Avenue and ShanghaiTech
   poses: rtmpose
-  # ByteTrack's default thresholds leave many distant people untracked.
-  tracks: {backend: bytetrack, track_activation_threshold: 0.5, high_conf_det_threshold: 0.4}
+  tracks: bytetrack
   cubes: lbrspr
   clips: i3d
 

@@ -13,7 +13,7 @@ features:
     per_class: true
     best_class: false  # a person on the floor often scores higher as a cat or a dog
   poses: {preset: rtmpose, min_score: 0.02}
-  tracks: {backend: bytetrack, track_activation_threshold: 0.5, high_conf_det_threshold: 0.4}
+  tracks: bytetrack
   # No `cubes`: they would be cut from every weak box.
 
 models:

@@ -10,7 +10,7 @@ features:
   # The last two options reuse the stored boxes of earlier releases. Without them, people in front of furniture are kept.
   boxes: {backend: onnx, weights: onnx/yolox_nano.onnx, per_class: false, best_class: false}
   poses: {backend: onnx, weights: onnx/ultralight_simplepose_256x192.onnx}
-  tracks: {track_activation_threshold: 0.5, high_conf_det_threshold: 0.4}
+  tracks: bytetrack
 
 models:
   - {name: stgnf, weights: stgnf/ShanghaiTech_85_9.tar}

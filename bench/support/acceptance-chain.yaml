@@ -6,7 +6,7 @@ features:
   flow: {preset: raft-small, size: 128, iterations: 6}
   boxes: yolo-nano
   poses: ultralight_simplepose_256x192.onnx
-  tracks: {backend: bytetrack, track_activation_threshold: 0.5, high_conf_det_threshold: 0.4}
+  tracks: bytetrack
   cubes: lbrspr
   clips: {preset: i3d, weights: rgb_scratch.pt}
 

@@ -66,8 +66,9 @@ def pose_features(config: str) -> dict[str, Any]:
     """Return the features of a shipped config up to its tracks, with `POSE_NETWORK` at the config's threshold."""
     entries = read_config_keys(find_config_file(config))["features"]
     threshold = {"min_score": entries["poses"]["min_score"]} if isinstance(entries["poses"], dict) else {}
-    kept = {name: entry for name, entry in entries.items() if name in ("frames", "boxes", "tracks")}
-    return {**kept, "poses": {"backend": "onnx", "weights": POSE_NETWORK, **threshold}}
+    kept = {name: entry for name, entry in entries.items() if name in ("frames", "boxes")}
+    tracks = entries["tracks"] if isinstance(entries["tracks"], dict) else {"backend": entries["tracks"]}
+    return {**kept, "tracks": tracks, "poses": {"backend": "onnx", "weights": POSE_NETWORK, **threshold}}
 
 
 def _stgnf_entry(config: str) -> dict[str, Any]:

@@ -42,7 +42,7 @@ FEATURES = {
     "flow": "raft-small",
     "boxes": {"preset": "yolo-nano", "per_class": True, "best_class": False},
     "poses": {"backend": "onnx", "weights": "ultralight_simplepose_256x192.onnx"},
-    "tracks": {"backend": "bytetrack", "track_activation_threshold": 0.5, "high_conf_det_threshold": 0.4},
+    "tracks": "bytetrack",
     "cubes": "lbrspr",
     "clips": {"preset": "i3d", "weights": "random"},
 }

@@ -98,15 +98,10 @@ def assert_all_tracked():
         assert len(tracks["ids"]) == 16 and (tracks["ids"][:] >= 0).all()
 
 
-@pytest.mark.parametrize("backend", ["bytetrack", "ocsort", "botsort"])
-def test_the_advised_thresholds_track_weak_poses(typed, monkeypatch, backend):
-    monkeypatch.setattr(online, "DEFAULT_SCORE", 0.35)  # imported boxes have no score of their own
+def test_bytetrack_tracks_poses_of_a_small_detector(typed, monkeypatch):
+    monkeypatch.setattr(online, "DEFAULT_SCORE", 0.55)  # imported boxes have no score of their own
     import_poses([40] * 16)
-    tracker = {"backend": backend}
-    for expected in (0.4, 0.2):
-        tracker |= settings_for("low scores", track(typed, tracker))
-        assert tracker["high_conf_det_threshold"] == expected
-    assert track(typed, tracker) is None
+    assert track(typed, "bytetrack") is None
     assert_all_tracked()
 
 

@@ -9,7 +9,7 @@ from features.extract.tracks.online import OnlineTrackerRecipe, with_box_recordi
 
 
 class ByteTrackRecipe(OnlineTrackerRecipe):
-    """ByteTrack. Parameter names and defaults follow `trackers` 2.6.
+    """ByteTrack. Parameters follow `trackers` 2.6, but its score thresholds of 0.7 and 0.6 lose distant people.
 
     track_activation_threshold  minimum score that starts a track; no effect below `high_conf_det_threshold`
     minimum_consecutive_frames  number of consecutive boxes needed to confirm a track, but at least two
@@ -20,10 +20,10 @@ class ByteTrackRecipe(OnlineTrackerRecipe):
 
     backend: ClassVar[str] = "bytetrack"
 
-    track_activation_threshold: float = Field(0.7, ge=0, le=1)
+    track_activation_threshold: float = Field(0.5, ge=0, le=1)
     minimum_consecutive_frames: int = Field(2, ge=1)
     minimum_iou_threshold: float = Field(0.1, ge=0, le=1)
-    high_conf_det_threshold: float = Field(0.6, ge=0, le=1)
+    high_conf_det_threshold: float = Field(0.4, ge=0, le=1)
     iou_buffer: IouBuffer = 0.0
 
     def tracker(self, fps: float) -> Any:

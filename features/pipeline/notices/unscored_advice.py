@@ -13,14 +13,13 @@ BOX, TRACK, WINDOW = "box", "track", "window"
 IOU_BUFFER = 0.5
 FALLS_SCORE = 0.02  # the threshold of boxes in config/falls.yaml
 BUFFER_ADVICE = f"iou_buffer: {IOU_BUFFER} for fast people"
-THRESHOLDS = {"track_activation_threshold": 0.5, "high_conf_det_threshold": 0.4}  # those of config/chain.yaml
 
 
 def describe_remedy(stages: Stages, model: ModelStage, table: str, lost_at: str) -> str:
     """Return the advice for a model that reads the rows of the feature `table`."""
     if lost_at == WINDOW:
         return _window_remedy(stages, model)
-    return _box_remedy(stages, model, table) if lost_at == BOX else _track_remedy(stages, model.reads["tracks"])
+    return _box_remedy(stages, model, table) if lost_at == BOX else tracker_advice(stages, model.reads["tracks"])
 
 
 def _window_remedy(stages: Stages, model: ModelStage) -> str:
@@ -48,22 +47,13 @@ def _box_remedy(stages: Stages, model: ModelStage, table: str) -> str:
     return larger
 
 
-def _track_remedy(stages: Stages, name: str) -> str:
-    return tracker_advice(stages, name) or f"try {name}: bytetrack"
-
-
 def tracker_advice(stages: Stages, name: str) -> str:
-    """Return the values with which the feature `name` may track more rows; "" if its tracker has no thresholds."""
-    options = _tracker_options(stages, name)
-    thresholds = [f"{each}: {_lower_threshold(each, options[each]):.2g}" for each in THRESHOLDS if each in options]
-    if not thresholds:
-        return ""
-    buffer = f"{BUFFER_ADVICE}, or " if _needs_buffer(stages, name) else ""
-    return f"under {name}, try {buffer}{' and '.join(thresholds)} for low scores"
-
-
-def _lower_threshold(option: str, current: float) -> float:
-    return THRESHOLDS[option] if current > THRESHOLDS[option] else current / 2
+    """Return a setting with which the feature `name` may track more rows."""
+    if _needs_buffer(stages, name):
+        return f"under {name}, try {BUFFER_ADVICE}"
+    if "iou_buffer" in _tracker_options(stages, name):
+        return f"see the options of {name} in docs/features/tracks.md"
+    return f"try {name}: bytetrack"
 
 
 def _needs_buffer(stages: Stages, name: str) -> bool:

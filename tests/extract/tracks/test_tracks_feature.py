@@ -163,10 +163,10 @@ def test_recipe_includes_defaults_and_the_tracked_table():
     assert content["tracker"]["backend"] == "bytetrack"
     assert content["tracker"]["parameters"] == {
         "lost_track_buffer": 30,
-        "track_activation_threshold": 0.7,
+        "track_activation_threshold": 0.5,
         "minimum_consecutive_frames": 2,
         "minimum_iou_threshold": 0.1,
-        "high_conf_det_threshold": 0.6,
+        "high_conf_det_threshold": 0.4,
     }
     assert recipe.digest == TracksRecipe.resolve("bytetrack", CONTEXT).digest
     others = [{"of": "boxes"}, "ocsort", "botsort", {"lost_track_buffer": 60}, {"backend": "botsort", "camera": "orb"}]

@@ -31,6 +31,8 @@ GOLDEN = PROJECT / "tests/golden/keys"
 KEYS, CONTENTS = GOLDEN / "keys.json", GOLDEN / "contents.json"
 MOTION = {"flow": "dis", "boxes": "motion"}
 PEOPLE = {"poses": "import", "tracks": "import"}
+# The defaults until 0.20.0. Setting them must find the stored tracks.
+LIBRARY_BYTETRACK = {"backend": "bytetrack", "track_activation_threshold": 0.7, "high_conf_det_threshold": 0.6}
 # Case name -> features (with their dependencies) and models of a plaza config.
 CASES: dict[str, tuple[dict[str, Any], list[dict[str, Any]]]] = {
     "frames lossless": ({"frames": "lossless", **MOTION}, []),
@@ -45,7 +47,7 @@ CASES: dict[str, tuple[dict[str, Any], list[dict[str, Any]]]] = {
         {**PEOPLE, "person_labels": {}},
         [{"name": "stgnf"}, {"name": "stgnf", "label": "sound", "windows": "sound"}],
     ),
-    "tracks bytetrack": ({"poses": "import", "tracks": "bytetrack"}, []),
+    "tracks bytetrack": ({"poses": "import", "tracks": LIBRARY_BYTETRACK}, []),
     "tracks ocsort": ({"poses": "import", "tracks": "ocsort"}, []),
     **{
         f"clips {name}": ({"flow": "tvl1", "clips": {"preset": name, "weights": "random"}}, [])

@@ -149,11 +149,9 @@ def _untracked_caveats(run: Run, explained: Collection[str]) -> list[str]:
         untracked, total = _count_untracked(run, name, stored[:SAMPLED_VIDEOS].tolist())
         if total and untracked >= MAX_UNTRACKED_FRACTION * total:
             where = f" in the first {SAMPLED_VIDEOS} videos" if len(stored) > SAMPLED_VIDEOS else ""
-            remedy = tracker_advice(run.stages, name)
-            advice = f"; {remedy}" if remedy else ""
             messages.append(
                 f"Poses without a track: {untracked:,} of {total:,}{where} ({untracked / total:.0%}) have no ID in "
-                f"{name}, so models that follow people ignore them{advice}."
+                f"{name}, so models that follow people ignore them; {tracker_advice(run.stages, name)}."
             )
     return messages
 
