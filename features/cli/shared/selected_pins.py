@@ -14,7 +14,7 @@ from features.cli.shared.configs import parse_overrides
 from features.cli.shared.overrides import not_given_to, unknown_keys
 from features.errors import ConfigError, NotStored, StoreError
 from features.store.garbage.versions import group_by_run
-from features.store.library import Library
+from features.store.library import Library, UnpinnedLibrary
 from features.store.lookup.naming import ALL_PROJECTS, has_exact_name
 from features.store.manifest import Manifest
 from features.store.retention.pins import Pin, holder_id
@@ -36,7 +36,7 @@ def select_pins(args: argparse.Namespace, store: Store, dataset: str, pins: Sequ
         raise ConfigError(f"nothing is unpinned, because {unknown.reason}")
 
     # A pin may be of another project's results, whose config it then has.
-    library = stores.select_names(args, store, ALL_PROJECTS)
+    library = stores.select_names(args, store, ALL_PROJECTS, UnpinnedLibrary)
     library.selection.load_manifests()
     projects = {each for pin in pins for each in (pin.manifest.project, holder_id(pin.manifest))}
     stored = _stored_runs(library, projects, dataset)
@@ -48,7 +48,7 @@ def select_pins(args: argparse.Namespace, store: Store, dataset: str, pins: Sequ
         if not data_overrides(changes):
             return list(pins)
         # Overrides of the data name a run of config.yaml, as in `gc`.
-        library = Library(store, ALL_PROJECTS, run_name([args.config_file], changes))
+        library = UnpinnedLibrary(store, ALL_PROJECTS, run_name([args.config_file], changes))
 
     versions = _selected_versions(args, library, changes, _group_by_project(runs))
     selected = [pin for pin, run in zip(pins, pinned, strict=True) if any(run is each for each in versions)]

@@ -30,6 +30,8 @@ class Catalogue:
     Planning uses this class, and not `Library`, which imports the pipeline for its method `inputs`.
     """
 
+    _follows_pins = True
+
     def __init__(
         self,
         store: StorePaths | Store | RemoteStore,
@@ -37,7 +39,7 @@ class Catalogue:
         config: Path | str | None = None,
     ) -> None:
         # Commands use these two to choose among runs. They are not part of the documented interface.
-        self.selection = RunSelection(store, project, config)
+        self.selection = RunSelection(store, project, config, self._follows_pins)
         self.listings = DatasetListings(self.selection)
         self.store = self.selection.store
 

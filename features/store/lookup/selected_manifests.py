@@ -11,6 +11,7 @@ from features.errors import StoreError
 from features.registry import did_you_mean
 from features.store.layout import kind_of
 from features.store.lookup import naming
+from features.store.lookup.held_pins import find_held_pins, with_pinned_runs
 from features.store.lookup.manifest_cache import ManifestCache
 from features.store.lookup.recorded_weights import lacked_weights
 from features.store.manifest import Manifest, is_pin, project_id, project_of
@@ -47,6 +48,7 @@ class RunSelection:
         store: StorePaths | Store | RemoteStore,
         project: Path | str | None = None,
         config: Path | str | None = None,
+        follows_pins: bool = True,
     ) -> None:
         self.config = None if config is None else parse_name(str(config))
         file = self.config.file if self.config else None
@@ -57,6 +59,9 @@ class RunSelection:
         self._store_by_manifest = {name: each for each in stores for name in each.manifest_names()}
         self._cache = ManifestCache()
         self.project = self._project_id(project)
+        self._follows_pins = follows_pins
+        self._folder = Path.cwd()  # a notebook may change it later
+        self._has_chosen_project = project is not None
         self._has_chosen_runs = False  # a command has, and names them to its user
         # Outside any project, a file in the current folder may only share its name with a project's config.
         self._local_file = Path(file).absolute() if file and project is None and self.project is None else None
@@ -80,8 +85,20 @@ class RunSelection:
 
     @cached_property
     def _with_moved_runs(self) -> list[Manifest]:
-        runs = self._cache.read_runs({name: self._store_by_manifest[name] for name in self._project_files})
-        return naming.drop_replaced_datasets(latest_first(map(_without_holder, runs.values())))
+        files = {name: self._store_by_manifest[name] for name in self._project_files}
+        runs = list(self._cache.read_runs(files).values())
+        if self.held_pins:
+            runs = with_pinned_runs(runs, self.held_pins, self.config, keep_other_projects=self._has_chosen_project)
+        return naming.drop_replaced_datasets(latest_first(map(_without_holder, runs)))
+
+    @cached_property
+    def held_pins(self) -> list[Manifest]:
+        """The current folder's pins of the selected projects' runs, without those of its own."""
+        if not self._follows_pins or self.project == project_id(self._folder):
+            return []
+        pins = self.read_files(name for name in self._project_files if role_of(name) is Role.PIN)
+        projects = set(map(project_of, filter(_gives_names, self._store_by_manifest)))
+        return find_held_pins(pins, self._folder, projects)
 
     @cached_property
     def matching(self) -> list[Manifest]:

@@ -45,8 +45,8 @@ def write_replaced(store: Store | RemoteStore, manifest: Manifest) -> None:
     store.write_manifest(f"{manifest.name}{REPLACED_MARK}{_keys_digest(manifest)}", manifest)
 
 
-def keep_copy(store: Store | RemoteStore, name: str, manifest: Manifest) -> None:
-    """Write a superseded or pinned manifest. If `name` protects something else, it is named after its keys instead."""
+def keep_copy(store: Store | RemoteStore, name: str, manifest: Manifest) -> str:
+    """Write a superseded or pinned manifest, and return its name: after its keys, if `name` protects something else."""
     try:
         is_free = name not in store.strict_manifest_names() or keys_of(store.read_manifest(name)) <= keys_of(manifest)
     except StoreError:  # damaged, or of a newer version
@@ -55,10 +55,11 @@ def keep_copy(store: Store | RemoteStore, name: str, manifest: Manifest) -> None
         suffix = PIN_SUFFIX if role_of(name) is Role.PIN else ""
         name = f"{manifest.name}.{_keys_digest(manifest)}{suffix}"
     store.write_manifest(name, manifest)
+    return name
 
 
-def write_reader_pin(store: Store, pin: Manifest, held: Collection[str]) -> None:
-    """Pin the `held` keys in a store that a project only reads. The store learns of no other video."""
+def write_reader_pin(store: Store, pin: Manifest, held: Collection[str]) -> str:
+    """Pin the `held` keys in a store that a project only reads, and return the name. It learns of no other video."""
     part = _with_videos_of(pin, held)
     features = {
         dataset: {name: {source: key for source, key in keys.items() if key in held} for name, keys in kinds.items()}
@@ -67,7 +68,9 @@ def write_reader_pin(store: Store, pin: Manifest, held: Collection[str]) -> None
     named = {kind: {name: key for name, key in keys.items() if key in held} for kind, keys in part.named.items()}
     part = replace(part, features=features, named=named, file_digests=None)
     part = replace(part, overrides=())  # marks among these would name videos
-    store.write_manifest(f"{READER_PREFIX}{pin.name}{READER_MARK}{_keys_digest(part)}{PIN_SUFFIX}", part)
+    name = f"{READER_PREFIX}{pin.name}{READER_MARK}{_keys_digest(part)}{PIN_SUFFIX}"
+    store.write_manifest(name, part)
+    return name
 
 
 def delete_pin(store: Path, name: str) -> None:

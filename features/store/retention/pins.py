@@ -6,8 +6,9 @@ from pathlib import Path
 
 from features.errors import StoreError
 from features.store.digest import digest
-from features.store.manifest import PIN_SUFFIX, Manifest, is_pin, project_id
-from features.store.retention.kept import keep_copy, write_reader_pin
+from features.store.manifest import PIN_SUFFIX, READER_PREFIX, Manifest, is_pin, project_id, project_of
+from features.store.retention.kept import delete_pin, keep_copy, write_reader_pin
+from features.store.retention.roles import Role, original_name, role_of
 from features.store.store import Store
 from features.utils.readers.safe_read import read_each
 
@@ -58,19 +59,20 @@ def _read_pin(store: Store, name: str) -> Pin:
 def pin_manifest(stores: Store, manifest: Manifest, result: PinResult) -> None:
     """Pin a manifest for the current folder, in the first store and the named others. Adds the shortfall to `result`.
 
+    A pin of another project's run replaces the folder's earlier ones of that run.
     Linked stores are not written to: another store names them, and not the user.
     Raises StoreError if the first store cannot be written to.
     """
     folder = Path.cwd()
     is_own = manifest.project == project_id(folder)
     pin = replace(manifest, pinned_by="" if is_own else str(folder))
-    keep_copy(stores, _pin_name(pin), pin)
+    _delete_renewed(stores, pin, keep_copy(stores, _pin_name(pin), pin))
     artifacts = set(pin.keys())
     protected = _held_by(Store(stores.path), artifacts)
     exposed = {}
     for other in stores.others:
         held = _held_by(other, artifacts)
-        if held and other in stores.named_others and _try_reader_pin(other, pin, held):
+        if held and other in stores.named_others and _try_pin(other, pin, held):
             protected |= held
         else:
             exposed[other.path] = held
@@ -86,12 +88,40 @@ def _pin_name(pin: Manifest) -> str:
     return f"{pin.name}.{digest('pin', [pin.recipes, pin.pinned_by])[:16]}{PIN_SUFFIX}"
 
 
-def _try_reader_pin(store: Store, pin: Manifest, held: Iterable[tuple[str, str]]) -> bool:
+def _try_pin(store: Store, pin: Manifest, held: Iterable[tuple[str, str]]) -> bool:
+    """Pin in a further store. The one that has the run gets all of the pin, since readers may open only that store."""
     try:
-        write_reader_pin(store, pin, {key for _, key in held})
+        if pin.pinned_by and _has_run(store, pin):
+            name = keep_copy(store, _pin_name(pin), pin)
+        else:
+            name = write_reader_pin(store, pin, {key for _, key in held})
     except StoreError:  # the caller reports what this leaves unprotected
         return False
+    _delete_renewed(store, pin, name)
     return True
+
+
+def _has_run(store: Store, run: Manifest) -> bool:
+    """Return whether a store has this version of a run, so that a pin of it reveals nothing there."""
+    files = (each for each in store.manifest_names() if project_of(each) == run.project)
+    return run in read_each(files, store.read_manifest)
+
+
+def _delete_renewed(store: Store, pin: Manifest, name: str) -> None:
+    """Delete the holder's other pins of another project's run, now that `name` is written."""
+    if not pin.pinned_by:
+        return
+    others = [each for each in store.manifest_names() if is_pin(each) and each != name]
+    for earlier in list(read_each(others, lambda each: _read_pin(store, each))):
+        if earlier.manifest.pinned_by == pin.pinned_by and _run_name(earlier) == pin.name:
+            delete_pin(store.path, earlier.name)
+
+
+def _run_name(pin: Pin) -> str:
+    """A reader's pin lacks the overrides, so only its file name says which run it is of."""
+    if role_of(pin.name) is Role.READER_PIN:
+        return original_name(pin.name).removeprefix(READER_PREFIX)
+    return pin.manifest.name
 
 
 def _held_by(store: Store, artifacts: Iterable[tuple[str, str]]) -> set[tuple[str, str]]:
