@@ -5,7 +5,7 @@ Start with `library`, which reads by name, and `store`, which reads and writes o
 - Keys and paths: `digest`, `layout`; `links` keeps writers from following symbolic links.
 - Writing: `artifact_writer` fills a file, `commit` is atomic, and `leases` and `lease_holders` prevent double work.
   `segments` and `parts` hold partial results.
-- Names: a `manifest` maps them to keys.
+- Names: a `manifest` maps them to keys. `row_tables` lists the features that cannot be read without another.
 
 The packages:
 

@@ -24,6 +24,7 @@ from features.store.manifest import Manifest
 from features.store.retention.kept import keep_if_superseded, write_replaced
 from features.store.retention.partial_copies import IsStored, displaced_names, joined
 from features.store.retention.trainings import is_training
+from features.store.row_tables import needed_tables
 from features.store.sharing.converting import Hdf5Store
 from features.store.sharing.hub import HUB_PREFIX, HubStore
 from features.store.sharing.readable import ReadableVideos
@@ -43,10 +44,11 @@ class CopyResult:
 
     projects  folders of the projects whose manifests were copied
     there     number of artifacts that the target already had
-    absent    number of artifacts in neither store, because they have not been computed
+    absent    number of artifacts in neither store, because they have not been computed, or were freed
     copied    number of artifacts copied
     bytes     total size of the copied artifacts
     damaged   one message per skipped file that is corrupt in the source, or listed there but missing
+    absent_kinds  the kinds of the absent artifacts
     """
 
     projects: list[str] = field(default_factory=list)
@@ -55,6 +57,12 @@ class CopyResult:
     copied: int = 0
     bytes: int = 0
     damaged: list[str] = field(default_factory=list)
+    absent_kinds: list[str] = field(default_factory=list)
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether the target has all that was selected."""
+        return not (self.absent or self.damaged)
 
 
 def open_or_create_store(address: Path | str) -> Store | RemoteStore:
@@ -86,7 +94,8 @@ def copy_named(
 ) -> CopyResult:
     """Copy the artifacts that `names` select in a library to another store, calling `progress` after each.
 
-    With `only_named`, the names of all other videos are removed from the copied manifests and artifact metadata.
+    The `needed_tables` are copied too. With `only_named`, the names of all other videos are removed from the copied
+    manifests and artifact metadata.
 
     Raises NotStored if a name matches nothing.
     """
@@ -100,6 +109,7 @@ def copy_named(
         write_replaced(target, _shared_part(training, names, target) if only_named else training)
         for name in names:
             wanted |= dict.fromkeys(select_artifacts(training, name))
+    wanted |= dict.fromkeys(needed_tables(library.store, wanted))
     if only_named:
         roots = [_shared_part(manifest, names, target) for manifest in roots]
     _write_manifests(library, roots, names, wanted, target)
@@ -258,7 +268,9 @@ def copy_all(
     copied = CopyResult()
     in_source, in_target = existing(source, wanted), existing(target, wanted)
     copied.there = sum(artifact in in_target for artifact in wanted)
-    copied.absent = sum(artifact not in in_target and artifact not in in_source for artifact in wanted)
+    absent = [kind for kind, key in wanted if (kind, key) not in in_target and (kind, key) not in in_source]
+    copied.absent = len(absent)
+    copied.absent_kinds = sorted(set(absent))
     for kind, key in wanted:
         if (kind, key) in in_source and (kind, key) not in in_target:
             _copy(source, kind, key, target, copied)
