@@ -81,9 +81,15 @@ def collect_store(
     return _Collection(references, release, unused_in_store(references, release, grace))
 
 
-def collect_dataset(store: Store, dataset: str, grace: float, choose: RunChooser | None = None) -> _Collection:
+def read_references(store: Store) -> References:
+    """Read what uses a store's artifacts, including the current folder's configs that write to another store."""
+    return References(store, reading_stores=stores_that_read(store))
+
+
+def collect_dataset(
+    references: References, dataset: str, grace: float, choose: RunChooser | None = None
+) -> _Collection:
     """Find what is unused once this project releases a dataset, or the chosen run on it."""
-    references = References(store, reading_stores=stores_that_read(store))
     release = _release_dataset(references, dataset, grace, choose)
     return _Collection(references, release, _unused_of_dataset(references, release, grace))
 
@@ -99,7 +105,7 @@ def release_expired(references: References, grace: float, changed: bool, trials:
 def unused_in_store(references: References, release: Release, grace: float) -> UnusedFiles:
     """Select the files that nothing needs after `release`, and that are older than `grace` seconds."""
     unused = [stored for stored in references.artifacts if stored.key not in release.used]
-    files = _old_files(references, unused, release, abandoned_segments(references.store, grace), grace)
+    files = old_files(references, unused, release, abandoned_segments(references.store, grace), grace)
     # What only a record of replaced results lists is unused too, but its grace period has not passed.
     replaced = references.with_role(Role.REPLACED) - release.deleted
     if not replaced:
@@ -108,12 +114,18 @@ def unused_in_store(references: References, release: Release, grace: float) -> U
     return replace(files, young=files.young + sum(stored.key in waiting for stored in references.artifacts))
 
 
-def _release_dataset(references: References, dataset: str, grace: float, choose: RunChooser | None) -> Release:
-    """Release this project's manifests of a dataset. Raises StoreError if they are busy."""
+def require_idle(references: References, dataset: str) -> None:
+    """Raise StoreError if a run may be using this project's results of a dataset."""
     names = references.of_dataset(dataset)
     if references.starting or names & references.busy:
         use = "is using" if names & references.busy else "is starting, and may need"
         raise StoreError(f"a run {use} {dataset}, so nothing is deleted; try again later")
+
+
+def _release_dataset(references: References, dataset: str, grace: float, choose: RunChooser | None) -> Release:
+    """Release this project's manifests of a dataset. Raises StoreError if they are busy."""
+    require_idle(references, dataset)
+    names = references.of_dataset(dataset)
     # A legacy manifest covers a whole project.
     alone = {name for name in references.unpinned(names) if len(references.manifests[name].datasets) == 1}
     if choose:
@@ -126,12 +138,13 @@ def _unused_of_dataset(references: References, release: Release, grace: float) -
     keys = references.keys(release.deleted) - release.used
     unused = [stored for stored in references.artifacts if stored.key in keys]
     segments = [folder for folder in abandoned_segments(references.store, grace) if folder.name in keys]
-    return _old_files(references, unused, release, segments, grace)
+    return old_files(references, unused, release, segments, grace)
 
 
-def _old_files(
+def old_files(
     references: References, unused: list[ArtifactFile], release: Release, segments: list[Path], grace: float
 ) -> UnusedFiles:
+    """Select the unused files that are older than `grace` seconds, and that no active run may need."""
     old = references.deletable(unused, release.deleted, grace)
     # The job that joins a video's segments may still be queued.
     awaited = references.keys(references.busy)
