@@ -2,6 +2,8 @@
 
 import re
 import shlex
+import subprocess
+import sys
 from pathlib import Path
 
 import numpy as np
@@ -21,7 +23,8 @@ from tests.support.paths import PROJECT
 
 BLOCKS = [text for _, text in FENCE.findall((PROJECT / "README.md").read_text(encoding="utf-8"))]
 (IDEA,) = (text for text in BLOCKS if "def fit" in text)
-(READING,) = (text for text in BLOCKS if "features.open" in text)
+GUIDE = (PROJECT / "docs/guides/store.md").read_text(encoding="utf-8")
+READING = next(text for _, text in FENCE.findall(GUIDE) if "features.open" in text)
 (COMPUTING,) = (text for text in BLOCKS if "features.compute" in text)
 (COMMAND,) = re.findall(r"^\$ features (.*idea\.py.*)$", "".join(BLOCKS), re.MULTILINE)
 CONFIG = {"dataset": {"name": "plaza", "clips": 1, "frames": 40, "size": [96, 64]}, "features": {"poses": "import"}}
@@ -54,6 +57,27 @@ def test_idea_gets_the_auc_of_plain_python(tmp_path, monkeypatch, capsys):
 
 
 @pytest.mark.integration
+def test_the_quick_start_computes_and_reads_a_folder_of_videos(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("FEATURES_PLAN", raising=False)
+    for name in ("Snakefile", "rules", "scripts", "profiles", "envs", "config.yaml"):
+        Path(name).symlink_to(PROJECT / name)
+    write_video(tmp_path / "videos/walk.mp4", frames=20, size=(96, 72))
+
+    _, config, commands, reading, *_ = BLOCKS
+    Path("my.yaml").write_text(config.replace("/my/", f"{tmp_path}/"))
+    for line in commands.splitlines():
+        assert not Path("store").exists()  # the dry run comes first, and writes nothing
+        subprocess.run([sys.executable, "-m", *shlex.split(line, comments=True)], check=True)
+
+    names = {}
+    exec(reading, names)
+    names["flow"].close()
+    assert len(reading.splitlines()) == 3
+    assert (names["window"].dtype, names["window"].shape) == ("float32", (5, 2, 72, 96))
+
+
+@pytest.mark.integration
 def test_reading_gives_the_same_flow_after_a_trial_of_the_flow(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
@@ -66,8 +90,7 @@ def test_reading_gives_the_same_flow_after_a_trial_of_the_flow(tmp_path, monkeyp
     assert after["window"].shape[:2] == (5, 2)
     np.testing.assert_array_equal(after["window"], before["window"])
 
-    guide = (PROJECT / "docs/guides/store.md").read_text(encoding="utf-8")
-    trial = re.search(r'config="(config.yaml .*?)"', guide)[1]
+    trial = re.search(r'config="(config.yaml .*?)"', GUIDE)[1]
     with features.open("store", config=trial).read("plaza", "test/1", "flow") as flow:
         assert flow.meta["recipe"]["parameters"]["quality"] == "fast"
 
@@ -82,7 +105,7 @@ def test_the_rows_of_the_demo_are_those_of_the_guide():
 
 
 def test_the_chain_is_the_shipped_config_and_not_a_copy():
-    assert not any(re.search(r"^features:", text, re.MULTILINE) for text in BLOCKS)
+    assert not any("rtmpose" in text for text in BLOCKS)
     shipped = re.search(r"snakemake .*", (PROJECT / "config/chain.yaml").read_text(encoding="utf-8"))[0]
     assert shipped in "".join(BLOCKS[: BLOCKS.index(IDEA)]).splitlines()
 
