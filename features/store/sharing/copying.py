@@ -27,7 +27,7 @@ from features.store.retention.trainings import is_training
 from features.store.row_tables import needed_tables
 from features.store.sharing.converting import Hdf5Store
 from features.store.sharing.hub import HUB_PREFIX, HubStore
-from features.store.sharing.readable import ReadableVideos
+from features.store.sharing.readable import ReadableVideos, unread_placeholders
 from features.store.sharing.remote import RemoteStore
 from features.store.sharing.renaming import RenamingStore
 from features.store.store import Store
@@ -145,6 +145,8 @@ def _select(
             if artifacts:
                 matching[id(manifest)] = manifest
                 wanted |= artifacts
+    unread = unread_placeholders(library.selection)
+    wanted = dict.fromkeys((kind, key) for kind, key in wanted if key not in unread)
     return sorted(matching.values(), key=lambda manifest: manifest.time), wanted
 
 

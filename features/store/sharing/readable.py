@@ -1,7 +1,7 @@
 """The videos that may leave a store: those that a read by name gives. An older run may still list a removed one."""
 
 import logging
-from collections.abc import Container, Sequence
+from collections.abc import Collection, Container, Iterator, Sequence
 from dataclasses import replace
 
 from features.store.lookup.listings import find_listings
@@ -54,3 +54,24 @@ class ReadableVideos:
                 source for each in listings for source in each.manifest.datasets[dataset].values()
             }
         return self._sources[dataset]
+
+
+def unread_placeholders(selection: RunSelection) -> set[str]:
+    """Return the keys that a run planned without its weights, where a read by name takes another run's instead."""
+    results = [(run, *result) for run in selection.roots for result in _results_of(run)]
+    placeholders = []
+    real = set()
+    for run, result, owner, keys in results:
+        if selection.is_provisional(run, result, keys):
+            placeholders.append(((result, owner), keys))
+        else:
+            real.add((result, owner))
+    return {key for name, keys in placeholders if name in real for key in keys}
+
+
+def _results_of(run: Manifest) -> Iterator[tuple[str, str, Collection[str]]]:
+    """Yield (feature, dataset, keys), and for a model or its results (kind, name, keys)."""
+    for dataset, features in run.features.items():
+        yield from ((feature, dataset, keys.values()) for feature, keys in features.items())
+    for kind, named in run.named.items():
+        yield from ((kind, name, [key]) for name, key in named.items())
