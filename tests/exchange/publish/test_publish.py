@@ -113,8 +113,8 @@ def test_published_config_gives_the_same_keys(published: Path, template: Lab) ->
 def test_missing_artifacts_are_counted(template: Lab, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     shutil.copytree(template.folder / "store", tmp_path / "store")
     next((tmp_path / "store").glob("objects/*/*.flow.*")).unlink()
-    assert main(["publish", str(tmp_path / "set"), "videos/flow", "--store", str(tmp_path / "store")]) == 0
-    assert "3 artifacts in" in (out := capsys.readouterr().out) and "1 not included: not computed" in out
+    assert main(["publish", str(tmp_path / "set"), "videos/flow", "--store", str(tmp_path / "store")]) == 1
+    assert "3 artifacts in" in (out := capsys.readouterr().out) and "1 not found in" in out
 
 
 def test_partial_dataset_names_no_other_videos(template: Lab, tmp_path: Path) -> None:

@@ -51,7 +51,7 @@ def test_published_store_is_pulled_from_any_server(
             setattr(web, name, value)
         np.testing.assert_array_equal(read(web), rows_of(key_of("a"))[1:2] / np.float32(64))
         assert features.open(web.address).locate(key_of("b")[:8]) == ("flow", key_of("b"))
-        assert main(["pull", web.address, "ped2", "--store", str(tmp_path / "mine")]) == 0
+        assert main(["pull", web.address, "ped2/a", "ped2/b", "--store", str(tmp_path / "mine")]) == 0
         assert "2 artifacts copied" in capsys.readouterr().out
         with pytest.raises(NotStored):
             read(web, "c")

@@ -90,7 +90,7 @@ def test_a_store_is_pulled_with_a_login(
 ) -> None:
     url = with_login(web, password)
     for options in ([], ["--json"]):
-        assert main(["pull", url, "ped2", "--store", str(tmp_path / "mine"), *options]) == 0
+        assert main(["pull", url, "ped2/a", "ped2/b", "--store", str(tmp_path / "mine"), *options]) == 0
     printed = "".join(capsys.readouterr())
     assert "2 artifacts copied" in printed and "SECRET" not in printed + repr(features.open(url))
     assert not any(b"SECRET" in path.read_bytes() for path in (tmp_path / "mine").rglob("*") if path.is_file())
