@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 
 import features
+from features.cli import main
 from features.config.schema import Config, read_config
 from features.pipeline.commands import launcher
 from features.pipeline.jobs.job import Job
@@ -290,7 +291,8 @@ def test_a_copy_keeps_the_other_videos_of_an_older_trial(project, run, caplog):
 def test_the_model_of_an_older_training_scores_with_the_videos_that_remain(project, run):
     Path("v/train/tb.avi").unlink()
     do_rules(plan_power(project, 2), ["survey"])
-    copy_to(run, "push", "v")
+    Path("copy").mkdir()
+    assert main(["push", "copy", "v"]) == 1  # the next training is missing
     shutil.copytree("v", "other")
     values = {key: project.config[key] for key in ("features", "models", "report")}
     Path("apply.yaml").write_text(json.dumps(values | {"root": "other", "store": "copy", "learned": "v"}))
