@@ -27,10 +27,19 @@ def _patch_rule_proxy() -> None:
 
     original = vars(RuleProxy)["input"]
 
+    class OfferedInput(InputFiles):  # type: ignore[misc]
+        """A list of one input function, which also acts as that function. Snakemake calls none in a named list."""
+
+        def __call__(self, wildcards: Any) -> Any:
+            files = self[0](wildcards)
+            return files[0] if len(files) == 1 else files  # so that `input.NAME` is a path
+
     def offered_input(proxy: Any) -> Any:
-        inputs = InputFiles(toclone=original.__get__(proxy))
-        for position, item in enumerate(proxy.rule.input):
-            if offered := getattr(item, _OFFER, None):
+        offers = [getattr(item, _OFFER, None) for item in proxy.rule.input]
+        kind = OfferedInput if len(offers) == 1 and offers[0] else InputFiles
+        inputs = kind(toclone=original.__get__(proxy))
+        for position, offered in enumerate(offers):
+            if offered:
                 inputs[position] = offered
         return inputs
 
