@@ -93,6 +93,28 @@ def test_pinning_again_moves_the_names_and_frees_the_earlier_results(inside, tmp
     assert read_key(tmp_path / reader) == THIRD
 
 
+@pytest.mark.parametrize("reader", ["script", "lister"])
+def test_a_renewal_keeps_the_pin_until_the_owner_has_computed_its_features(inside, features, tmp_path, reader):
+    inside(reader, "pin lobby")
+    run_flow(tmp_path / "owner", SECOND, 9.0)
+    Store(tmp_path / "lab").find("flow", SECOND).unlink()
+    status, _, errors = features("pin", "lobby")
+    assert status == 2 and "stays as it is, because its latest run lacks flow" in errors
+
+    inside("owner", OWNER_GC[0])
+    assert read_key(tmp_path / reader) == FIRST
+    inside(reader, errors.rpartition("results: features ")[2])
+    assert "no pins" in inside(reader, "pin")
+
+
+def test_a_renewal_leaves_out_the_owners_later_trials(inside, tmp_path):
+    inside("script", "pin lobby")
+    run_flow(tmp_path / "owner", SECOND, 9.0)
+    run_flow(tmp_path / "owner", THIRD, 12.0, overrides=("features.flow=x",))
+    inside("script", "pin lobby")
+    assert read_key(tmp_path / "script") == SECOND
+
+
 def test_only_the_holder_and_its_subfolders_follow_a_pin(inside, tmp_path):
     inside("script", "pin lobby")
     inside("owner", "pin lobby")

@@ -1,5 +1,6 @@
 """Pinning in each store that holds an artifact, because `gc` reads only the manifests of its own store."""
 
+from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -80,6 +81,13 @@ def pin_manifest(stores: Store, manifest: Manifest, result: PinResult) -> None:
         if only_there := held - protected:
             result.unprotected.setdefault(path, set()).update(only_there)
     result.absent |= artifacts.difference(protected, *exposed.values())
+
+
+def missing_from_renewal(stores: Store, manifest: Manifest, earlier: Manifest) -> list[str]:
+    """Return the kinds that a run has not computed, although an earlier pin of it holds more of them."""
+    planned = Counter(kind for kind, _ in set(manifest.keys()))
+    stored, held = (Counter(kind for kind, _ in _held_by(stores, set(each.keys()))) for each in (manifest, earlier))
+    return sorted(kind for kind in planned if stored[kind] < min(planned[kind], held[kind]))
 
 
 def _pin_name(pin: Manifest) -> str:
