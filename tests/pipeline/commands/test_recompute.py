@@ -101,7 +101,8 @@ def test_command_prints_kind_video_array_and_difference(finished: Lab, capsys: p
     assert main(["verify", "--recompute", "100%", "--json"]) == 0
     results = [RecomputeDifference(**each) for each in json.loads(capsys.readouterr().out)]
     assert {each.video for each in results if each.largest.get("flow")} == {"test/läufer"}
-    assert [(each.video, each.wrong) for each in results if each.wrong] == [("test/läufer", ["flow"])]
+    wrong = [(each.video, each.wrong) for each in results if each.wrong]
+    assert wrong == [("test/läufer", ["flow_cubes"]), ("test/läufer", ["flow"])]  # new cubes come from the stored flow
     assert main(["verify", "--recompute", "100%"]) == 0
     lines = [line.split() for line in capsys.readouterr().out.splitlines()]
     assert ["flow", "test/läufer", "flow", "1"] in lines
