@@ -30,7 +30,8 @@ BUILDS = {
 }
 VARIANTS = {"cpu": "cpu", "cuda12": "cu126", "cuda13": "unused"}
 LOCKS = {"cpu": "torch-cpu.lock", "cuda12": "torch-cuda12.lock", "cuda13": "torch-cuda.lock"}
-INTERRUPT = "install.install_lock = lambda name: signal.raise_signal(signal.SIGINT)"
+# A test run in the background ignores SIGINT, so the handler is called directly.
+INTERRUPT = "install.install_lock = lambda name: signal.default_int_handler(signal.SIGINT, None)"
 
 
 def write_wheel(index: Path, package: str) -> Path:
