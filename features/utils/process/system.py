@@ -21,6 +21,8 @@ CGROUPS = Path("/sys/fs/cgroup")
 OWN_CGROUPS = Path("/proc/self/cgroup")
 CPU_INFO = Path("/proc/cpuinfo")
 NVIDIA_GPUS = Path("/proc/driver/nvidia/gpus")  # one folder per GPU, on Linux only
+# The starts of paths whose content depends on the process. `/dev/stdout` is a file if the output is redirected.
+PROCESS_PATHS = ("/proc/", "/sys/", "/dev/std", "/dev/fd/")
 # Each library starts one thread per core unless told otherwise. OpenBLAS reserves up to 140 MB for each of them.
 THREAD_VARIABLES = (
     "OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS", "VECLIB_MAXIMUM_THREADS", "RAYON_NUM_THREADS",

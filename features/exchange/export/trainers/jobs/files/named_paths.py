@@ -22,12 +22,12 @@ from features.store.digest import digest
 from features.user_code.running.opened_files import MAX_SMALL_FILES, content_digest, files_in
 from features.utils.files.atomic import write_text
 from features.utils.files.hashing import cached_sha256
+from features.utils.process.system import PROCESS_PATHS
 from features.utils.text.layout import MAX_LISTED, join_first
 
 # Every plan reads a folder. Of a larger one, such as a dataset, it takes only the names, sizes and times.
 _MAX_HASHED_BYTES = 2**32
 _SCRATCH_FOLDERS = ("/tmp", "/dev/shm")  # noqa: S108  # they are only compared
-_OF_PROCESS = ("/proc/", "/sys/", "/dev/std", "/dev/fd/")  # `/dev/stdout` is a file if the output is redirected
 
 
 class NamedPath(NamedTuple):
@@ -45,7 +45,7 @@ class NamedPath(NamedTuple):
 
 def is_location(path: Path, own_folders: Sequence[Path]) -> bool:
     """Return whether a path changes in every run, as does a folder that holds the run's own, such as `~`."""
-    if f"{path}/".startswith(_OF_PROCESS):
+    if f"{path}/".startswith(PROCESS_PATHS):
         return True
     busy = (*map(str, own_folders), tempfile.gettempdir(), *_SCRATCH_FOLDERS)
     return any(Path(os.path.realpath(folder)).is_relative_to(os.path.realpath(path)) for folder in busy)
