@@ -1,6 +1,7 @@
 """Snakemake's settings that conflict with a store that decides what is computed."""
 
 import sys
+import warnings
 from collections.abc import Callable, Collection
 from functools import partial
 from typing import Any
@@ -65,6 +66,14 @@ def point_to_store(run: Any) -> None:
     for name, advice in STORE_COMMANDS.items():
         if method := getattr(run, name, None):
             setattr(run, name, partial(call_and_advise, method, advice))
+
+
+def hide_unawaited_sizes() -> None:
+    """Hide the warning that Snakemake causes when it postpones a default resource that needs the inputs' size.
+
+    A job's message reads its resources while the graph is built, and that size is not known until afterwards.
+    """
+    warnings.filterwarnings("ignore", r"coroutine 'InputFiles\._predicated_size_files", RuntimeWarning)
 
 
 def is_dry_run(run: Any) -> bool:
