@@ -180,7 +180,7 @@ def _convolve(
 
 @triton.jit
 def _taps_inside(first, size):
-    """Return a byte whose bit i says whether `first + i` lies in [0, size)."""
+    """Return a byte whose bit i says whether `first + i` is in [0, size)."""
     low = tl.minimum(tl.maximum(-first, 0), 8)
     high = tl.minimum(tl.maximum(size - first, 0), 8)
     return ((1 << high) - 1) & -(1 << low)
