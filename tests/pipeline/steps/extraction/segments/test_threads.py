@@ -5,8 +5,11 @@ import multiprocessing
 import os
 import queue
 import signal
+import subprocess
 import threading
 import weakref
+from contextlib import suppress
+from functools import partial
 from itertools import count
 
 import numpy as np
@@ -174,7 +177,7 @@ def test_sigterm_ends_all_threads_and_the_next_job_resumes(lab, monkeypatch, seg
 
 
 @pytest.mark.parametrize("videos", [1, 2])
-def test_sigterm_does_not_wait_for_a_stalled_decoder(lab, monkeypatch, videos):
+def test_sigterm_does_not_wait_for_a_stalled_decoder(lab, monkeypatch, request, videos):
     for seed in range(1, videos):
         write_video(lab.videos / "test" / f"{seed}.mp4", frames=FRAMES, seed=seed)
     job, main = last_job(lab, {"flow": FLOW["flow"]}, segment=0), threading.get_ident()
@@ -185,10 +188,16 @@ def test_sigterm_does_not_wait_for_a_stalled_decoder(lab, monkeypatch, videos):
             return receive(decoder, path)
         decoder._process.send_signal(signal.SIGSTOP)
         signal.pthread_kill(main, signal.SIGTERM)
-        ended.put(decoder._process.wait(TIMEOUT))
+        for _ in range(10 * TIMEOUT):
+            with suppress(subprocess.TimeoutExpired):
+                ended.put(decoder._process.wait(0.1))
+                break
+            # Python defers a signal that arrives just before a thread waits for a lock, until that wait ends.
+            signal.pthread_kill(main, signal.SIGURG)
         return receive(decoder, path)
 
     monkeypatch.setattr(Decoder, "_receive", stalling)
+    request.addfinalizer(partial(signal.signal, signal.SIGURG, signal.signal(signal.SIGURG, lambda *_: None)))
     with pytest.raises(KeyboardInterrupt, match="terminated"):
         run(job)
     # A thread that the signal catches while it is being started is not joined, so it may report later.
