@@ -22,10 +22,10 @@ import features
 from bench.layout_exports import cpu_seconds
 from bench.support.machine import save, shared
 from features.config.schema import load_config
-from features.exchange.export.trainers.jobs.frame_folders import export_frame_folders, frame_export
-from features.exchange.export.trainers.jobs.links import Links
 from features.pipeline.planning.run_loader import open_run
 from features.pipeline.state.run import Run
+from features.programs.exports.frame_folders import export_frame_folders, frame_export
+from features.programs.exports.links import Links
 
 MAX_RATIO = 1.5
 REPEATS = 15

@@ -32,10 +32,10 @@ from bench.support.machine import save
 from bench.trainer_jobs import write_dataset
 from features.config.schema import load_config
 from features.exchange.export.cubes import export_for_cube_trainer
-from features.exchange.export.trainers.jobs.layout_export import export_layout
-from features.exchange.export.trainers.jobs.links import Links
 from features.pipeline.planning.run_loader import open_run
 from features.pipeline.state.run_model import missing_exports
+from features.programs.exports.layout_export import export_layout
+from features.programs.exports.links import Links
 from features.store.library import Library
 
 MAX_RATIO = 1.1

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.exchange.export.trainers.jobs.project import OWN, project
+from tests.programs.project import OWN, project
 from tests.support.mock_site import install_site
 from tests.support.paths import PROJECT
 from tests.support.schedulers import SRUN, write_program

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from bench.support.trainers.scenes import NATIVE, SAMPLED, Scene
-from features.exchange.export.trainers.layouts import TRAINER_BY_NAME, Trainer
+from features.exchange.trainers.layouts import TRAINER_BY_NAME, Trainer
 
 
 def _nothing() -> None:

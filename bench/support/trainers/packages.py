@@ -9,7 +9,7 @@ from pathlib import Path
 
 from packaging.requirements import Requirement
 
-from features.exchange.export.trainers.jobs.packages import PIP_NAMES
+from features.programs.packages import PIP_NAMES
 
 
 def link_packages(modules: Iterable[str], folder: Path) -> None:

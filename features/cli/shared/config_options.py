@@ -15,7 +15,7 @@ from features.config.files.writer import is_generated_config
 from features.config.schema import Config, load_config, read_config
 from features.errors import FeaturesError
 from features.exchange.export.frames import sampling_in
-from features.exchange.export.trainers.steps import ConfigOptions
+from features.exchange.trainers.steps import ConfigOptions
 from features.pipeline.planning.run_loader import open_dataset
 from features.store.library import Library
 from features.store.manifest import Manifest

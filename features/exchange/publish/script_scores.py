@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from features.errors import StoreError
-from features.exchange.export.trainers.jobs.files.archive import ARCHIVE
+from features.exchange.file_archive import ARCHIVE
 from features.store.artifact import Artifact, open_writer
 from features.store.commit import as_store_error
 from features.store.layout import SUFFIXES, object_path

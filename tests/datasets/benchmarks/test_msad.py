@@ -10,7 +10,7 @@ import pytest
 from features.datasets.base import NORMAL, Annotation
 from features.datasets.benchmarks.msad import Msad, read_annotation
 from features.errors import DatasetError
-from features.exchange.export.trainers.clips.shared.lists import ClipVideo, concatenate_ground_truth
+from features.exchange.trainers.clips.shared.lists import ClipVideo, concatenate_ground_truth
 from tests.datasets.weak_layouts import by_id, features, ids, lines, of_split, totals
 
 HEAD = "name,scenario,total frames,starting frame of anomaly,ending frame of anomaly"

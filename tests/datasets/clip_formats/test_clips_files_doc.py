@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from features.datasets.clip_formats import clip_format
-from features.exchange.export.trainers.clips.table import TRAINERS
+from features.exchange.trainers.clips.table import TRAINERS
 from features.extract.clips.imported import KNOWN_RELEASES, ClipImportRecipe
 from features.extract.clips.segments import SEGMENT_RULES
 from features.registry import names

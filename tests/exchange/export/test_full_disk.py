@@ -14,9 +14,9 @@ from features.datasets.formats import pose_format
 from features.exchange.export.cubes import WRITERS
 from features.exchange.export.labels import LABEL_LAYOUTS
 from features.exchange.export.tables import TABLE_SUFFIXES
-from features.exchange.export.trainers.clips.table import TRAINERS
-from features.exchange.export.trainers.cubes.table import CUBE_TRAINERS
-from features.exchange.export.trainers.poses.table import POSE_LAYOUTS
+from features.exchange.trainers.clips.table import TRAINERS
+from features.exchange.trainers.cubes.table import CUBE_TRAINERS
+from features.exchange.trainers.poses.table import POSE_LAYOUTS
 from features.registry import names
 from tests.datasets.clip_formats.samples import clips, table
 from tests.datasets.formats.crowds import crowd

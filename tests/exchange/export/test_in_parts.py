@@ -3,7 +3,7 @@
 import numpy as np
 
 from features.exchange.export import tables
-from features.exchange.export.trainers.cubes import files as cube_files
+from features.exchange.trainers.cubes import files as cube_files
 from features.extract.frames.recipe import FramesRecipe
 from features.store.arrays.specs import ArraySpec
 from features.store.arrays.table import OFFSETS

@@ -8,7 +8,7 @@ import pytest
 from features.errors import UserCodeError
 from features.evaluate.scores import Scores
 from features.pipeline.planning.run_loader import open_run
-from tests.exchange.export.trainers.jobs.project import OWN, project  # noqa: F401
+from tests.programs.project import OWN, project  # noqa: F401
 from tests.video.numbered import write_video
 
 pytestmark = pytest.mark.integration

@@ -35,7 +35,7 @@ OTHERS = {
     "extract/pretrained/downloads.py",
     "pipeline/commands/get_data/fetch.py",
     "exchange/export/output.py",
-    "exchange/export/trainers/jobs/files/checkout.py",
+    "programs/script/files/checkout.py",
 }
 
 

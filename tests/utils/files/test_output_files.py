@@ -11,7 +11,7 @@ from features.datasets.clip_formats.base import ClipFile
 from features.datasets.clip_formats.mist import MistFormat
 from features.errors import FeaturesError, Transient, Unwritable
 from features.exchange.export.tables import write_table
-from features.exchange.export.trainers.cubes.files import (
+from features.exchange.trainers.cubes.files import (
     DatasetPaths,
     FrameCubes,
     write_hf2vad_cubes,

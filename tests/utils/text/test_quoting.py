@@ -16,8 +16,8 @@ import yaml
 from features.config.files.writer import write_config
 from features.datasets.base import Annotation
 from features.exchange.export.tables import write_table
-from features.exchange.export.trainers.clips.shared.lists import ClipExport, ClipVideo, _write_classes
 from features.exchange.publish.card import FeatureSummary, PublicationMetadata, render_card
+from features.exchange.trainers.clips.shared.lists import ClipExport, ClipVideo, _write_classes
 from features.utils.text.quoting import (
     code_block,
     escape_formula,
