@@ -34,6 +34,7 @@ from features.config.schema import load_config
 from features.exchange.export.cubes import export_for_cube_trainer
 from features.pipeline.planning.run_loader import open_run
 from features.pipeline.state.run_model import missing_exports
+from features.pipeline.state.training.model_data import ModelData
 from features.programs.exports.layout_export import export_layout
 from features.programs.exports.links import Links
 from features.store.library import Library
@@ -188,7 +189,7 @@ def measure_training(layout: str, settings: dict[str, Any]) -> dict[str, Any]:
     written = cpu_seconds(lambda out: [*map(export.files, rows)])
 
     (stage,) = run.stages.models
-    link = partial(export_layout, run, stage, stage.recipe._trainer, stage.recipe.crop)
+    link = partial(export_layout, ModelData(run, stage), stage.recipe._trainer, stage.recipe.crop)
     linked = min(cpu_seconds(lambda out: link(out, Links())) for _ in range(REPEATS))
     return {"layout": layout, "written": round(written * SCALES[layout]), "linked": round(linked * SCALES[layout], 1)}
 

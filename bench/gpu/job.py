@@ -9,6 +9,8 @@ from typing import Any
 
 from bench.gpu.inputs import Footage, shipped_entry, untrained_entry
 from bench.gpu.settings import Settings
+from features.config.corrections import Timing
+from features.config.keys import video_keys
 from features.config.resolve import resolve
 from features.config.schema import Config, read_config
 from features.datasets.base import Video
@@ -84,7 +86,7 @@ class StandingJob(ExtractionJob):
         list(self._threads.map(write_row, range(len(videos))))
 
     def key(self, video: Footage) -> str:
-        return self.work.stages.keys(video.index.digest, {}, video.index.rate)[self.work.name]
+        return video_keys(self.work.stages, video.index.digest, {}, Timing.of(video.index))[self.work.name]
 
     def close(self) -> None:
         """Unload the network."""

@@ -21,6 +21,8 @@ import numpy as np
 from bench.commands import PROJECT, python_cpu_seconds
 from bench.support.machine import shared
 from bench.support.scale_runs import Results
+from features.config.corrections import Timing
+from features.config.keys import video_keys
 from features.config.resolve import resolve
 from features.config.schema import Config, open_store, read_config
 from features.datasets.base import Video
@@ -151,7 +153,7 @@ def extract_all(folder: Path) -> dict[str, dict[str, Any]]:
             vars(extraction)["extractor"] = load_mock(recipe, recorded)
             start = cpu_seconds()
             extraction.write(video, index, store)
-            seconds, key = cpu_seconds() - start, stages.keys(index.digest, {}, index.rate)[name]
+            seconds, key = cpu_seconds() - start, video_keys(stages, index.digest, {}, Timing.of(index))[name]
             results[name] = {
                 "ms": 1000 * seconds / FRAMES,
                 "bytes": store.size(name, key) / FRAMES,

@@ -19,6 +19,7 @@ from features.config.stages import ModelStage, Stages
 from features.datasets.holdout import create_dataset
 from features.errors import FeaturesError
 from features.extract.pretrained.weights import allow_missing_weights
+from features.models.program import ProgramRecipe
 from features.recipe import Recipe, Weights
 from features.registry import find
 from features.store.digest import digest
@@ -119,7 +120,8 @@ class OriginalConfig:
 
     def _before_writes(self, config: Config, dataset: str, stages: Stages) -> Stages:
         """Return a config's `stages` without what its scripts have written. Those of `learned` are as trained."""
-        if config.learned or not any(stage.recipe._names_paths for stage in stages.models):
+        programs = (stage.recipe for stage in stages.models if isinstance(stage.recipe, ProgramRecipe))
+        if config.learned or not any(program._names_paths for program in programs):
             return stages
         settings = (dataset, _recipe_settings(config))
         if settings not in self._without_writes:

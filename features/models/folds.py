@@ -20,6 +20,7 @@ from features.extract.parameters import validate_options
 from features.extract.runtime.own_code import plugins_on
 from features.models.base import Features, Model, ModelRecipe, ProgressCallback, ScoreContext, Supervision, Workload
 from features.models.isolation.parent import NotPortable, Work, run_isolated
+from features.models.program import ProgramRecipe
 from features.models.progress import training_part
 from features.models.scores import ConcatScoresWriter
 from features.models.smoothing import Smoothing
@@ -55,7 +56,7 @@ class FoldsRecipe(ModelRecipe):
 
         Raises ConfigError if the model uses no labels, or if `folds` is invalid.
         """
-        if model._gets_whole_dataset:
+        if isinstance(model, ProgramRecipe):
             raise ConfigError(f"model {model.backend!r} trains on the training videos in one command; remove 'folds'")
         if not model.taught:
             raise ConfigError(f"model {model.backend!r} does not use labels, so it needs no folds; remove 'folds'")

@@ -1,7 +1,6 @@
 """Late fusion: a weighted sum of the frame scores of other models."""
 
 from collections.abc import Callable, Mapping, Sequence
-from pathlib import Path
 from typing import Any, ClassVar, Self
 
 import numpy as np
@@ -9,11 +8,13 @@ from pydantic import FiniteFloat
 
 from features.errors import ConfigError
 from features.extract.parameters import validate_options
-from features.models.base import Features, Model, ModelRecipe, ProgressCallback, Workload, entry_parameters
+from features.models.base import Features, ModelRecipe, Workload, entry_parameters
 from features.models.user_model.scores import write_scores
-from features.store.artifact import Artifact, ArtifactWriter
+from features.store.artifact import ArtifactWriter
 
 STANDARDISED_CAVEAT = "standardised on test videos"
+# Returns the frame scores of the video with a digest.
+type MemberScores = Callable[[str], np.ndarray]
 
 
 class FusionRecipe(ModelRecipe):
@@ -25,10 +26,11 @@ class FusionRecipe(ModelRecipe):
     """
 
     backend: ClassVar[str] = "fusion"
-    worker: ClassVar[str] = "features.models.fusion:Fusion"
+    worker: ClassVar[str] = "features.pipeline.steps.fused_scores:Fusion"
     reads: ClassVar[tuple[str, ...]] = ()
     trains_on: ClassVar[tuple[str, ...]] = ()
     uses_gpu: ClassVar[bool] = False
+    _gets_model_data: ClassVar[bool] = True
     _retries_cheaply: ClassVar[bool] = True
 
     of: dict[str, FiniteFloat]
@@ -60,26 +62,18 @@ class FusionRecipe(ModelRecipe):
         return len(self.of) * (1e-3 * len(workload.frames) + 1e-7 * int(workload.frames.sum()))
 
 
-class Fusion(Model[FusionRecipe]):
-    """Sums the scores of `members`, which the pipeline sets: label -> a function from a source to its frame scores."""
-
-    members: Mapping[str, Callable[[str], np.ndarray]]
-
-    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
-        """Store no parameters: the recipe has the weights."""
-
-    def score(
-        self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
-    ) -> None:
-        """Write the weighted sum of each frame's scores."""
-        # Rounding depends on the order of videos and members, which the key ignores.
-        videos = sorted(videos, key=lambda video: video.source)
-        ends = np.cumsum([video.frames for video in videos])
-        total = np.zeros(ends[-1])
-        for label, weight in sorted(self.recipe.of.items()):
-            scores = np.concatenate([self.members[label](video.source) for video in videos], dtype=np.float64)
-            total += weight * (_standardise(scores) if self.recipe.standardise else scores)
-        write_scores(out, videos, np.split(total, ends[:-1]))
+def write_sum(
+    recipe: FusionRecipe, members: Mapping[str, MemberScores], videos: Sequence[Features], out: ArtifactWriter
+) -> None:
+    """Write the weighted sum of each frame's scores."""
+    # Rounding depends on the order of videos and members, which the key ignores.
+    videos = sorted(videos, key=lambda video: video.source)
+    ends = np.cumsum([video.frames for video in videos])
+    total = np.zeros(ends[-1])
+    for label, weight in sorted(recipe.of.items()):
+        scores = np.concatenate([members[label](video.source) for video in videos], dtype=np.float64)
+        total += weight * (_standardise(scores) if recipe.standardise else scores)
+    write_scores(out, videos, np.split(total, ends[:-1]))
 
 
 def _standardise(scores: np.ndarray) -> np.ndarray:

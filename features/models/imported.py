@@ -1,6 +1,6 @@
 """The model `import`: scores that another program computed."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, ClassVar, Self
 
@@ -9,10 +9,8 @@ from pydantic import Field
 from features.datasets.discovery.links import files_once
 from features.errors import ConfigError
 from features.extract.parameters import validate_options
-from features.models.base import Features, Model, ModelRecipe, ProgressCallback, Workload, entry_parameters
-from features.models.user_model.scores import FrameScores, UserScoresWriter
+from features.models.base import ModelRecipe, Workload, entry_parameters
 from features.recipe import Context, Weights
-from features.store.artifact import Artifact, ArtifactWriter
 from features.store.digest import digest
 from features.user_code.running.opened_files import content_digest
 
@@ -33,11 +31,12 @@ class ScoreImportRecipe(ModelRecipe):
     """
 
     backend: ClassVar[str] = "import"
-    worker: ClassVar[str] = "features.models.imported:ImportedScores"
+    worker: ClassVar[str] = "features.pipeline.steps.imported_scores:ImportedScores"
     reads: ClassVar[tuple[str, ...]] = ()
     trains_on: ClassVar[tuple[str, ...]] = ()
     uses_gpu: ClassVar[bool] = False
     scoring_revision: ClassVar[int] = 1  # 0.17.0 stored scores of files that may belong to other videos
+    _gets_model_data: ClassVar[bool] = True
     _retries_cheaply: ClassVar[bool] = True
     _has_scores_by_name: ClassVar[bool] = True
     _is_users_own: ClassVar[bool] = True
@@ -107,21 +106,3 @@ def digest_of_scores(path: Path) -> str:
     files = (file for file in files_once(path) if not file.name.startswith("."))
     contents = sorted((file.relative_to(path).as_posix(), content_digest(file)) for file in files)
     return digest("folder of scores", ascii(contents))
-
-
-class ImportedScores(Model[ScoreImportRecipe]):
-    """Stores the `scores` that the pipeline reads and sets: video ID -> those of its sampled frames."""
-
-    scores: Mapping[str, FrameScores]
-
-    def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
-        """Store no parameters."""
-
-    def score(
-        self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
-    ) -> None:
-        """Write each video's scores, as if the user's own class had returned them."""
-        writer = UserScoresWriter(out, self.recipe.file.name)
-        for video in sorted(videos, key=lambda video: video.id):  # the key ignores their order
-            writer.add(video, self.scores[video.id])
-        writer.close()

@@ -24,6 +24,7 @@ from features.models.user_model.scores import FrameScores, UserScoresWriter
 from features.pipeline.jobs.job_logging import LOGGER
 from features.pipeline.state.run_model import RunModel
 from features.pipeline.state.training.checkpoints import DATA
+from features.pipeline.state.training.model_data import ModelData
 from features.pipeline.steps.imported_scores import read_imported_scores
 from features.programs.exports.links import Links
 from features.programs.process import only_visible_gpu, run_guarded
@@ -70,8 +71,8 @@ class Program(NamedTuple):
 class JobModel[JobRecipeT: JobRecipe](RunModel[JobRecipeT]):
     """A model whose training is another program. If that also tests, its model's files include the scores."""
 
-    def __init__(self, recipe: JobRecipeT, machine: Machine) -> None:
-        super().__init__(recipe, machine)
+    def __init__(self, data: ModelData, machine: Machine) -> None:
+        super().__init__(data, machine)
         self._gpu = only_visible_gpu(machine)
         self._links = Links()
 
@@ -99,7 +100,7 @@ class JobModel[JobRecipeT: JobRecipe](RunModel[JobRecipeT]):
 
     def _train_in(self, folder: Path, finished: Path) -> None:
         """Run the program without any earlier scores or inputs, and create `finished` if it succeeds."""
-        if problem := self.recipe._test_video_problem(self.run, self.stage):
+        if problem := self.recipe._test_video_problem(self.data):
             raise DatasetError(problem)
         checkpoints = Checkpoints(folder)
         for earlier in (checkpoints.job_folder, folder / DATA, *score_paths(folder / OUT)):
@@ -128,7 +129,7 @@ class JobModel[JobRecipeT: JobRecipe](RunModel[JobRecipeT]):
         """Read the program's scores as `import` does."""
         with self._scored_outputs(model, out) as outputs:
             scores = self._read_scores(outputs, self._classes(model))
-        writer = UserScoresWriter(out, self.stage.label)
+        writer = UserScoresWriter(out, self.data.stage.label)
         for video in sorted(videos, key=lambda video: video.id):
             writer.add(video, scores[self._name(video.id, video.source)])
         writer.close()
@@ -187,10 +188,10 @@ class JobModel[JobRecipeT: JobRecipe](RunModel[JobRecipeT]):
         order = outputs / _ORDER_FILE
         entry = {"file": files[0], "list": order if order.exists() else None, "classes": classes}
         recipe = ScoreImportRecipe.resolve(entry, Context("", (), {}))
-        rows = self.run.scored(self.stage).used
-        names = [self._name(self.run.videos[row].id, self.run.videos.digests[row]) for row in rows]
-        clips = next((name for name in self.stage.reads.values() if kind_of(name) == "clips"), None)
-        return read_imported_scores(self.run, recipe, rows, names, SCRIPT_FILES, clips=clips)
+        rows = self.data.scored.used
+        names = [self._name(self.data.run.videos[row].id, self.data.run.videos.digests[row]) for row in rows]
+        clips = next((name for name in self.data.stage.reads.values() if kind_of(name) == "clips"), None)
+        return read_imported_scores(self.data.run, recipe, rows, names, SCRIPT_FILES, clips=clips)
 
 
 def score_paths(outputs: Path) -> list[Path]:

@@ -12,7 +12,6 @@ from statistics import mode
 
 import numpy as np
 
-from features.config.stages import ModelStage
 from features.datasets.annotations.clip_labels import CLIP_FRAMES
 from features.errors import ConfigError, FeaturesError
 from features.exchange.export.clips import StoredClips, derive_annotation, require_listable, with_intervals, write_lists
@@ -28,6 +27,7 @@ from features.extract.clips.imported import ClipImportRecipe
 from features.extract.clips.recipe import ClipsRecipe
 from features.pipeline.state.run import Run
 from features.pipeline.state.run_model import usable_rows
+from features.pipeline.state.training.model_data import ModelData
 from features.programs.exports.shared_files import STEM
 from features.programs.exports.unlabelled_layouts import write_unlabelled_lists
 from features.utils.text.formatting import format_count
@@ -38,31 +38,33 @@ _SAMPLED_FILES = 5  # one faulty file must cost only its video
 Labels = Mapping[int, np.ndarray | None]
 
 
-def foreseen_obstacle(run: Run, stage: ModelStage, trainer: Trainer, crop: int | None) -> str:
+def foreseen_obstacle(data: ModelData, trainer: Trainer, crop: int | None) -> str:
     """Return the line on why the trainer cannot run; "" if no reason is known."""
-    if not stage.recipe._gets_test_labels:
-        return _obstacle_without_labels(run, stage, trainer, crop)
+    run = data.run
+    if not data.gets_test_labels:
+        return _obstacle_without_labels(data, trainer, crop)
     try:
-        labels = {row: _labels(run, row) for row in run.training_rows(stage) if not run.videos.problems[row]}
+        labels = {row: _labels(run, row) for row in data.training_rows if not run.videos.problems[row]}
     except FeaturesError:  # the survey reports faulty labels, before any training
         return ""
     try:
         if trainer.kind == "clips" and labels:
-            return _obstacle_of_clips(run, stage, trainer, crop, labels)
+            return _obstacle_of_clips(data, trainer, crop, labels)
         _require_one_class_benchmark(run, trainer, labels)
         if trainer.kind == "cubes":
-            recipe = run.stages.feature(stage.reads["cubes"]).content()["parameters"]
+            recipe = run.stages.feature(data.stage.reads["cubes"]).content()["parameters"]
             require_cube_parameters(trainer.layout, run.called, recipe)
     except ConfigError as error:
         return f"{trainer.repository.name} cannot run on this dataset: {error}"
     return ""
 
 
-def _obstacle_without_labels(run: Run, stage: ModelStage, trainer: Trainer, crop: int | None) -> str:
+def _obstacle_without_labels(data: ModelData, trainer: Trainer, crop: int | None) -> str:
     """Check only the layout's lists. The user's code need not have the limits of the authors'."""
-    if trainer.kind != "clips" or not (rows := usable_rows(run, stage)):
+    run = data.run
+    if trainer.kind != "clips" or not (rows := usable_rows(data)):
         return ""
-    recipe = run.stages.feature(stage.reads["clips"])
+    recipe = run.stages.feature(data.stage.reads["clips"])
     assert isinstance(recipe, ClipsRecipe)
     try:
         assumed = _assumed_clips(run, recipe, rows, crop, _clip_span(run, recipe) or (CLIP_FRAMES, CLIP_FRAMES))
@@ -70,7 +72,7 @@ def _obstacle_without_labels(run: Run, stage: ModelStage, trainer: Trainer, crop
         with tempfile.TemporaryDirectory() as folder:
             write_unlabelled_lists(run, trainer, [stored], {("", STEM): rows[0]}, crop, Path(folder))
     except ConfigError as error:
-        return f"{stage.label} cannot run on this dataset: {error}"
+        return f"{data.stage.label} cannot run on this dataset: {error}"
     return ""
 
 
@@ -97,10 +99,11 @@ def _require_one_class_benchmark(run: Run, trainer: Trainer, labels: Labels) -> 
         raise ConfigError("its AUC needs both normal and abnormal test frames; add or label some")
 
 
-def _obstacle_of_clips(run: Run, stage: ModelStage, trainer: Trainer, crop: int | None, labels: Labels) -> str:
+def _obstacle_of_clips(data: ModelData, trainer: Trainer, crop: int | None, labels: Labels) -> str:
     """Write the layout's lists into a temporary folder, and plan the trainer's steps on them."""
+    run = data.run
     layout = TRAINERS[trainer.layout]
-    recipe = run.stages.feature(stage.reads["clips"])
+    recipe = run.stages.feature(data.stage.reads["clips"])
     assert isinstance(recipe, ClipsRecipe)
     length, stride = _clip_span(run, recipe) or ((1, 1) if layout.timing == "frames" else (CLIP_FRAMES, CLIP_FRAMES))
     shared = _assumed_clips(run, recipe, list(labels), crop, (length, stride))

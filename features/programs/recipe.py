@@ -7,11 +7,10 @@ from abc import abstractmethod
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any, ClassVar
+from typing import Any
 
 from pydantic import Field
 
-from features.config.stages import ModelStage
 from features.errors import ConfigError
 from features.exchange.trainers.layouts import Trainer
 from features.extract.clips.recipe import ClipsRecipe
@@ -20,6 +19,7 @@ from features.pipeline.state.dataset.videos import RunVideos
 from features.pipeline.state.run import Run
 from features.pipeline.state.run_model import RunRecipe
 from features.pipeline.state.training.exports import ExportSize, SharedExport
+from features.pipeline.state.training.model_data import ModelData
 from features.pipeline.state.training.validation_notes import unmet_validation_option
 
 # Incremented whenever a change of the export without test labels can change a script's scores.
@@ -36,10 +36,6 @@ class JobRecipe(RunRecipe):
     python    the interpreter of an environment with its packages; by default that of the job. It is not in the key
     revision  set automatically: the version of the export, and of a trainer's edits
     """
-
-    _gets_whole_dataset: ClassVar[bool] = True
-    _computes_in_subprocess: ClassVar[bool] = True
-    _min_minutes: ClassVar[int] = 1440  # few trainers resume, and many take a fixed number of steps on any data
 
     seed: int = Field(0, ge=0, lt=2**32)  # the range of NumPy's seeds
     crop: int | None = Field(None, ge=0)
@@ -85,47 +81,49 @@ class JobRecipe(RunRecipe):
         """The program's PATH, which starts with the commands of its Python environment."""
         return os.pathsep.join(filter(None, [self._python.rpartition(os.sep)[0], *os.get_exec_path()]))
 
-    def _input_problem(self, run: Run, stage: ModelStage) -> str:
+    def _input_problem(self, data: ModelData) -> str:
         from features.programs.obstacles import foreseen_obstacle  # lazy: it imports the exports
 
-        if problem := self._test_video_problem(run, stage) or unmet_validation_option(run, stage):
+        if problem := self._test_video_problem(data) or unmet_validation_option(data):
             return problem
-        return foreseen_obstacle(run, stage, self._trainer, self.crop) if self._trainer else ""
+        return foreseen_obstacle(data, self._trainer, self.crop) if self._trainer else ""
 
-    def _test_video_problem(self, run: Run, stage: ModelStage) -> str:
+    def _test_video_problem(self, data: ModelData) -> str:
         """Explain why it would train for nothing, since it scores only in that same command; "" if it would not."""
-        failed = run.scored(stage).failed
-        if any(row not in failed for row in run.rows_in_splits(self.scores_on, None)):
+        failed = data.scored.failed
+        if any(row not in failed for row in data.run.rows_in_splits(self.scores_on, None)):
             return ""
-        reasons = (f"{run.videos[row].id}: {reason}" for row, reason in failed.items())
-        return f"{stage.label} has no usable test video to score; {next(reasons, 'add some to test/')}"
+        reasons = (f"{data.run.videos[row].id}: {reason}" for row, reason in failed.items())
+        return f"{data.stage.label} has no usable test video to score; {next(reasons, 'add some to test/')}"
 
-    def _export_bytes(self, run: Run, stage: ModelStage, videos: RunVideos) -> int:
-        rows = run.training_rows(stage)
+    def _export_bytes(self, data: ModelData, videos: RunVideos) -> int:
+        rows = data.training_rows
         if self._reads_frame_folders:
-            images = self._shared_exports(run, stage)[0].size(videos, rows)
-            return images + self._estimate_bytes(run, map(stage.feature, self._plain_inputs), videos, rows)
-        return self._estimate_bytes(run, stage.reads.values(), videos, rows, self.crop)
+            images = self._shared_exports(data)[0].size(videos, rows)
+            return images + self._estimate_bytes(data.run, map(data.stage.feature, self._plain_inputs), videos, rows)
+        return self._estimate_bytes(data.run, data.stage.reads.values(), videos, rows, self.crop)
 
-    def _shared_exports(self, run: Run, stage: ModelStage) -> list[SharedExport]:
+    def _shared_exports(self, data: ModelData) -> list[SharedExport]:
         from features.programs.exports.frame_folders import frame_export  # lazy: it imports the exports
         from features.programs.exports.shared_files import layout_features, trainer_export
 
-        plain = self._plain_exports(run, stage)
+        plain = self._plain_exports(data)
         if self._reads_frame_folders:
-            return [frame_export(run), *plain]
+            return [frame_export(data.run), *plain]
         if self._trainer:
-            layout_size = partial(self._estimate_bytes, run, layout_features(stage, self._trainer), crop=self.crop)
-            return [trainer_export(run, stage, self._trainer, self.crop, layout_size), *plain]
+            layout_size = partial(
+                self._estimate_bytes, data.run, layout_features(data.stage, self._trainer), crop=self.crop
+            )
+            return [trainer_export(data, self._trainer, self.crop, layout_size), *plain]
         return plain
 
-    def _plain_exports(self, run: Run, stage: ModelStage) -> list[SharedExport]:
+    def _plain_exports(self, data: ModelData) -> list[SharedExport]:
         from features.programs.exports.unlabelled_export import unlabelled_exports  # lazy, as above
 
         def size(*names: str) -> ExportSize:
-            return partial(self._estimate_bytes, run, names)
+            return partial(self._estimate_bytes, data.run, names)
 
-        return list(unlabelled_exports(run, stage, self._plain_inputs, EXPORT_REVISION, size))
+        return list(unlabelled_exports(data, self._plain_inputs, EXPORT_REVISION, size))
 
     def _estimate_bytes(
         self, run: Run, names: Iterable[str], videos: RunVideos, rows: Sequence[int], crop: int | None = None

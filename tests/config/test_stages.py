@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from features.config.keys import VideoFacts, feature_inputs, feature_keys, row_of, video_keys
 from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.config.stages import Stages
@@ -96,13 +97,18 @@ def test_explicit_default_gives_the_same_recipe() -> None:
     assert {k: r.digest for k, r in explicit.recipes.items()} == {k: r.digest for k, r in stages().recipes.items()}
 
 
+def inputs_of(resolved, name, files):
+    video = VideoFacts.of_one("ab" * 32, files)
+    return row_of(feature_inputs(resolved, name, video, feature_keys(resolved, video)), 0)
+
+
 def test_keys_follow_from_the_source_and_the_keys_that_are_read() -> None:
     resolved = stages()
-    keys = resolved.keys("ab" * 32, {})
+    keys = video_keys(resolved, "ab" * 32, {})
     cubes = resolved.feature("cubes")
     assert set(cubes.reads) == {"flow", "boxes"}
     assert keys["cubes"] == artifact_key(cubes.digest, ["ab" * 32, keys["flow"], keys["boxes"]])
-    assert resolved.inputs("cubes", "ab" * 32, {}, keys) == {
+    assert inputs_of(resolved, "cubes", {}) == {
         "source": "ab" * 32,
         "boxes": keys["boxes"],
         "flow": keys["flow"],
@@ -112,10 +118,10 @@ def test_keys_follow_from_the_source_and_the_keys_that_are_read() -> None:
 def test_precomputed_file_digest_enters_only_its_dependents_keys() -> None:
     resolved = stages({"flow": "dis", "poses": "import", "tracks": "import"})
     assert resolved.roles == ("poses",)
-    one, other = (resolved.keys("ab" * 32, {"poses": digest * 32}) for digest in ("01", "02"))
+    one, other = (video_keys(resolved, "ab" * 32, {"poses": digest * 32}) for digest in ("01", "02"))
     assert one["flow"] == other["flow"]
     assert {kind for kind in one if one[kind] != other[kind]} == {"poses", "tracks"}
-    assert resolved.inputs("poses", "ab" * 32, {"poses": "01" * 32}, one) == {
+    assert inputs_of(resolved, "poses", {"poses": "01" * 32}) == {
         "source": "ab" * 32,
         "published poses": "01" * 32,
     }

@@ -18,6 +18,7 @@ from features.models.sentences import SentencesRecipe
 from features.pipeline.jobs.part_store import PartStore
 from features.pipeline.planning.run_loader import open_run
 from features.pipeline.state.evaluation.key import evaluation_key, resolve_evaluation
+from features.pipeline.state.training.model_data import ModelData
 from features.pipeline.steps.evaluation.baseline_systems import BaselineSystems, comparable_baselines
 from tests.extract.clips.tiny import VIEW
 from tests.support.lab import Lab, write_video
@@ -82,7 +83,7 @@ def evaluate(lab, models, **keys):
 
 def training_videos(lab, models):
     run = open_run(lab.config(**KEYS, models=models))
-    return [run.videos[row].id for row in run.training_rows(run.stages.models[0])]
+    return [run.videos[row].id for row in ModelData(run, run.stages.models[0]).training_rows]
 
 
 def test_a_model_with_folds_changes_no_other_row_or_lead(lab):

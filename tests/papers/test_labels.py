@@ -13,6 +13,7 @@ from features.pipeline.planning.inspection import inspect_run
 from features.pipeline.planning.planner import make_plan
 from features.pipeline.planning.run_loader import open_dataset, open_run
 from features.pipeline.state.dataset.sources import index_video, scan_cache_for
+from features.pipeline.state.training.model_data import ModelData
 from features.video.header import VideoHeader
 from tests.datasets.layouts import intervals
 from tests.datasets.weak_layouts import by_id, feature_file, lines
@@ -76,8 +77,8 @@ def test_lad_reads_labels_from_the_folder_of_its_lists(configured):
 def test_ucf_training_video_is_abnormal_beyond_its_last_clip(configured):
     run = indexed(configured("lad", "lad2000-ucf_crime", features=CLIPS))
     run.dataset.check_frames({video.id: 20 for video in run.videos})
-    assert run.annotation(run.stages.model("lad"), 0) == Annotation("Arrest", ((0, 20),))
-    assert run.annotation(run.stages.model("arnet"), 0) == Annotation("Arrest")
+    assert ModelData(run, run.stages.model("lad")).annotation(0) == Annotation("Arrest", ((0, 20),))
+    assert ModelData(run, run.stages.model("arnet")).annotation(0) == Annotation("Arrest")
     assert run.dataset.labels_for("train/Arrest002_x264", 20).all()
 
 

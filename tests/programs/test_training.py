@@ -21,6 +21,7 @@ from features.pipeline.jobs import artifact_wait
 from features.pipeline.notices.checkpoints import checkpoint_notices
 from features.pipeline.planning.run_loader import open_run
 from features.pipeline.state.training.checkpoints import lease_checkpoints
+from features.pipeline.state.training.model_data import ModelData
 from features.pipeline.steps.reporting.feature_section import model_node
 from tests.programs.project import EVENTS, OWN, REPOSITORY
 from tests.support.lab import do, do_all
@@ -31,7 +32,7 @@ pytestmark = pytest.mark.integration
 def frame_scores(project, entry, video, **changes):
     run = open_run(project.config(models=[entry], **changes))
     (row,) = (row for row, each in enumerate(run.videos) if each.id == video)
-    with run.store.open("scores", run.scores_key(run.stages.models[0])) as artifact:
+    with run.store.open("scores", ModelData(run, run.stages.models[0]).scores_key) as artifact:
         return Scores(artifact).frames(run.videos.digests[row])
 
 
@@ -194,7 +195,9 @@ def test_a_training_waits_for_its_folder_whatever_the_store(project, monkeypatch
             assert not project.starts()
             colleague.close()
 
-        assert colleague.enter_context(lease_checkpoints(plan.config.work, run.model_key(run.stages.models[0])))
+        assert colleague.enter_context(
+            lease_checkpoints(plan.config.work, ModelData(run, run.stages.models[0]).model_key)
+        )
         monkeypatch.setattr(artifact_wait, "sleep", waits := Mock(side_effect=finish))
         do_all(plan)
     assert (waits.call_count, len(project.starts())) == (1, 1)
@@ -206,7 +209,7 @@ def test_scoring_neither_waits_for_a_colleagues_training_nor_deletes_its_folder(
     for rule in ("survey", "train"):
         do(plan, rule, plan.batches[rule][0].id)
     run = open_run(plan.config)
-    key = run.model_key(run.stages.models[0])
+    key = ModelData(run, run.stages.models[0]).model_key
     (theirs := Path("work/checkpoints", key, "out")).mkdir(parents=True)
     monkeypatch.setattr(artifact_wait, "sleep", pytest.fail)
     with lease_checkpoints(plan.config.work, key):
@@ -237,7 +240,9 @@ def test_a_failed_script_stores_nothing_and_finds_its_files_again(project, monke
 def test_the_export_that_a_kill_leaves_is_not_resumed_but_named_once_abandoned(project):
     project.run(models=[])
     run = open_run(project.config(models=[REPOSITORY]))
-    (export := Path(f"work/checkpoints/{run.model_key(run.stages.models[0])}.job/export/data")).mkdir(parents=True)
+    (export := Path(f"work/checkpoints/{ModelData(run, run.stages.models[0]).model_key}.job/export/data")).mkdir(
+        parents=True
+    )
     (export / "a.npy").write_bytes(bytes(5000))
     assert not [*checkpoint_notices(run)]
     (notice,) = checkpoint_notices(open_run(project.config(models=[REPOSITORY | {"seed": 1}])))

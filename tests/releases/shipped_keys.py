@@ -6,6 +6,7 @@ from pathlib import Path
 from unittest import mock
 
 from features import installation
+from features.config.keys import video_keys
 from features.config.resolve import resolve
 from features.config.schema import load_config
 from features.extract.pretrained.weights import allow_missing_weights
@@ -21,7 +22,7 @@ def config_keys(file: Path) -> dict[str, str]:
     with allow_missing_weights():
         stages = resolve(config, config.dataset_name)
 
-    keys = stages.keys(DIGEST, dict.fromkeys(stages.roles, DIGEST))
+    keys = video_keys(stages, DIGEST, dict.fromkeys(stages.roles, DIGEST))
     for stage in stages.models:
         keys[f"model {stage.label}"] = stage.recipe._for_training().digest
         keys[f"scores {stage.label}"] = stage.scores.digest

@@ -12,6 +12,7 @@ from features.pipeline.dry_run.summary import root_causes
 from features.pipeline.notices.code_changes import code_notices
 from features.pipeline.planning.inspection import inspect_run
 from features.pipeline.state.receipts import write_receipt
+from features.pipeline.state.training.model_data import ModelData
 from tests.support.lab import computed, do, order
 
 IDEA = """
@@ -70,7 +71,9 @@ def steps(lab, **changes):
 def stored(lab, kind, label="distance", **changes):
     opened = inspect_run(lab.config(**{**CONFIG, **changes}))
     stage = opened.stages.model(label)
-    return opened.store.open(kind, opened.model_key(stage) if kind == "model" else opened.scores_key(stage))
+    return opened.store.open(
+        kind, ModelData(opened, stage).model_key if kind == "model" else ModelData(opened, stage).scores_key
+    )
 
 
 def notices(lab, **changes):

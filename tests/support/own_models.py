@@ -4,6 +4,7 @@ from pathlib import Path
 
 from features.models.bags import sort_by_digest
 from features.pipeline.planning.inspection import inspect_run
+from features.pipeline.state.training.model_data import ModelData
 from features.pipeline.state.training.model_inputs import open_features
 from tests.support.own_code import stored
 
@@ -171,7 +172,7 @@ STOPPING = {
 def inputs(lab, split):
     opened = inspect_run(lab.config(**CONFIG))
     rows = [row for row, video in enumerate(opened.videos) if video.split == split]
-    return sort_by_digest([open_features(opened, row, opened.stages.model("model")) for row in rows])
+    return sort_by_digest([open_features(ModelData(opened, opened.stages.model("model")), row) for row in rows])
 
 
 def write(source):

@@ -17,6 +17,7 @@ from features.models.scores import ConcatScoresWriter
 from features.models.user_model.object_scores import ScoredObjects
 from features.models.user_model.scores import read_result, write_scores
 from features.pipeline.planning.inspection import inspect_run
+from features.pipeline.state.training.model_data import ModelData
 from features.recipe import Recipe
 from features.store.store import Store
 from tests.support.lab import Lab
@@ -73,7 +74,7 @@ def library(project):
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_frame_has_the_highest_score_of_its_rows(project, library, kind):
     run = inspect_run(project.config(**CONFIG))
-    scores = Scores(run.store.open("scores", run.scores_key(run.stages.model(kind))))
+    scores = Scores(run.store.open("scores", ModelData(run, run.stages.model(kind)).scores_key))
     source = library.source("plaza", "test/1")
     table = library.read("plaza", "test/1", kind).table("poses" if kind == "poses" else "boxes")
     column = table.columns.index("nose_x" if kind == "poses" else "x2")

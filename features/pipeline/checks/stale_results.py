@@ -13,6 +13,7 @@ from features.pipeline.checks.copies import require_agreeing_copies
 from features.pipeline.checks.stored_imports import require_valid_imports, sample_stored_rows
 from features.pipeline.state.backend_names import own_backends
 from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from features.recipe import Recipe
 from features.store.inspection.provenance import metadata_if_stored, trace_provenance
 from features.store.store import Store
@@ -144,8 +145,9 @@ def _stored_by_own_code(run: Run) -> Iterator[tuple[str, UserCodeRecipe, list[tu
         yield name, own, [(recipe.kind, key) for key in keys]
     for stage in run.stages.models:
         if isinstance(model := stage.recipe._unwrapped, UserCodeRecipe):
-            trained = [] if stage.learned else [("model", run.model_key(stage))]
-            yield stage.label, model, [*trained, ("scores", run.scores_key(stage))]
+            data = ModelData(run, stage)
+            trained = [] if stage.learned else [("model", data.model_key)]
+            yield stage.label, model, [*trained, ("scores", data.scores_key)]
 
 
 def _sample_keys(run: Run, name: str) -> list[str]:
@@ -199,4 +201,4 @@ def _stored_by_plugins(run: Run) -> Iterator[tuple[str, Recipe, str, list[str]]]
             yield name, recipe, recipe.kind, _sample_keys(run, name)
     for stage in run.stages.models:
         if any(plugin_classes(stage.recipe)):
-            yield stage.label, stage.recipe, "model", [run.model_key(stage)]
+            yield stage.label, stage.recipe, "model", [ModelData(run, stage).model_key]

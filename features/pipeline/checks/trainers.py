@@ -19,8 +19,8 @@ def trainer_problems(run: Run, scope: Scope = WHOLE_PLAN, in_this_environment: b
 def _problems(run: Run, scope: Scope, in_this_environment: bool) -> Iterator[str]:
     programs = set()
     checked = set()
-    for stage in pending_programs(run, scope):
-        recipe = stage.recipe
+    for data in pending_programs(run, scope):
+        recipe = data.recipe
         assert isinstance(recipe, RunRecipe)
         # All seeds start the same program.
         program = unseeded(recipe.frozen())
@@ -28,7 +28,7 @@ def _problems(run: Run, scope: Scope, in_this_environment: bool) -> Iterator[str
             programs.add(program)
             yield recipe._software_problem()
         # All seeds get the same export.
-        export = (recipe.unseeded, recipe.trains_on, *stage.reads.values())
+        export = (recipe.unseeded, recipe.trains_on, *data.stage.reads.values())
         if export not in checked:
             checked.add(export)
-            yield recipe._input_problem(run, stage)
+            yield recipe._input_problem(data)

@@ -5,16 +5,16 @@ run finds it in the store.
 """
 
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any
 
 from features.config.defaults import DEFAULT_MODEL, with_marks
 from features.config.files.origin import TRIAL_STEM
 from features.config.files.own_configs import own_config
 from features.config.files.writer import is_generated_config, write_config
+from features.config.keys import key_of
 from features.config.schema import expand_paths, load_config, read_config_keys
 from features.config.stages import Stages, unfreeze_recipe
 from features.config.trained.loading import find_training_manifest, trained_datasets
@@ -24,7 +24,6 @@ from features.models.unusual.marks import Mark
 from features.models.unusual.recipe import UnusualRecipe
 from features.pipeline.state.manifest import recipes_digest, replace_manifest
 from features.store.artifact import Artifact
-from features.store.digest import artifact_key
 from features.store.library import Library
 from features.store.lookup.manifest_cache import read_current
 from features.store.lookup.naming import is_file_of
@@ -156,15 +155,10 @@ def _may_rewrite_config(store: Store, learned: FeedbackModel) -> bool:
 
 def _updated_key(model: Artifact, learned: FeedbackModel, recipe: UnusualRecipe) -> str:
     """Compute the model's key under another recipe. Raises ConfigError if key derivation has changed since."""
-    inputs = list(_flatten_input_keys(model.meta["inputs"].values()))
-    if artifact_key(learned.recipe.digest, inputs) != learned.key:
+    inputs = model.meta["inputs"]
+    if key_of(learned.recipe, inputs) != learned.key:
         raise ConfigError(f"{learned.name} was trained by another version of this program; run it again")
-    return artifact_key(recipe.digest, inputs)
-
-
-def _flatten_input_keys(inputs: Any) -> Iterator[str]:
-    for entry in inputs:
-        yield from [entry] if isinstance(entry, str) else entry
+    return key_of(recipe, inputs)
 
 
 def _copy_model(store: Store, model: Artifact, key: str, recipe: UnusualRecipe) -> None:

@@ -6,12 +6,13 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from features.config.corrections import Timing
+from features.config.keys import video_keys
 from features.config.schema import Config
 from features.config.stages import Stages
 from features.datasets.base import Video
 from features.datasets.precomputed.boxes import video_input_digests
 from features.errors import NotStored, SourceError
-from features.extract.motion.bursts import is_stamped_in_bursts
 from features.extract.user_function import own_environment
 from features.forensics.compare.devices import wrong_arrays
 from features.pipeline.planning.run_loader import open_run
@@ -71,7 +72,7 @@ def _recompute_one(config: Config, stages: Stages, name: str, video: Video, scra
     files = video_input_digests(video, file_digests(extraction.scans, video, stages.roles))
     if index is None or not all(files.values()):
         raise SourceError(f"{video.id} changed while its artifacts were compared; run the command again")
-    key = stages.keys(index.digest, files, index.rate, bool(index.gaps), video.id, is_stamped_in_bursts(index))[name]
+    key = video_keys(stages, index.digest, files, Timing.of(index), video.id)[name]
     environment = own_environment(extraction.recipe)
     with environment():
         extraction.write(video, index, scratch)

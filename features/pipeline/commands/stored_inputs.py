@@ -18,9 +18,11 @@ from features.models.base import Features, FrameTruth, Supervision
 from features.models.user_model.model import open_listed
 from features.models.user_model.recipe import UserClassRecipe
 from features.pipeline.planning.run_loader import build_run, open_dataset
+from features.pipeline.state.dataset.selection import is_training_example, suits_supervision
 from features.pipeline.state.dataset.sources import lookup_videos, scan_cache_for
-from features.pipeline.state.run import Run, is_training_example, suits_supervision
+from features.pipeline.state.run import Run
 from features.pipeline.state.training.lazy_inputs import open_stored_feature, with_absolute_paths
+from features.pipeline.state.training.model_data import ModelData
 from features.pipeline.state.training.model_inputs import open_features
 from features.pipeline.state.training.validation_videos import as_validation_video
 from features.store.layout import kind_of
@@ -112,7 +114,7 @@ def _validation_videos(
     models = [each for label, each in frozen.items() if model in (None, label) and _is_class(each)]
     is_scored = isinstance(entry, Mapping) and entry.get("scored") == VALIDATION
     is_required = any(unfreeze_recipe(each)._validation == "required" for each in models)
-    if not is_required:  # as in `Run.rows_for_validation`
+    if not is_required:  # as in `ModelData.rows_for_validation`
         test = {manifest.datasets[dataset][video.id] for video in scored}
         added = [video for video in added if manifest.datasets[dataset][video.id] not in test]
     if not (added or is_scored or is_required):
@@ -192,7 +194,7 @@ def _annotation(video: VideoMetadata) -> Annotation | None:
 
 
 def _training_videos(videos: Sequence[VideoMetadata], reader: _Reader) -> list[VideoMetadata]:
-    """Select as `Run.training_rows` does. For `pixels`, the dataset narrows the selection down later."""
+    """Select as `ModelData.training_rows` does. For `pixels`, the dataset narrows the selection down later."""
     listed = [
         (each, Video(each.id, Path(), "train" if each.split == "train" else "test", annotation=_annotation(each)))
         for each in videos
@@ -225,14 +227,13 @@ def _has_failed(library: Catalogue, dataset: str, video: VideoMetadata, reader: 
 def _with_frame_labels(inputs: Sequence[Features], reader: _Reader, library: Catalogue) -> list[Features]:
     """Add the labels for `frames` or `pixels`. A store has neither annotations nor masks, so the dataset is opened."""
     run = _open_run(reader, library, [video.id for video in inputs])
-    stage = ModelStage(
-        "", UserClassRecipe.model_validate({"code": {}, "inputs": (), "supervision": reader.supervision})
-    )
+    recipe = UserClassRecipe.model_validate({"code": {}, "inputs": (), "supervision": reader.supervision})
+    data = ModelData(run, ModelStage("", recipe))
     labelled = []
     for row, video in enumerate(inputs):
         if suits_supervision(run.videos[row], reader.supervision):
-            truth = open_features(run, row, stage, taught=True).truth if reader.supervision == "pixels" else None
-            labelled.append(replace(video, annotation=run.annotation(stage, row), truth=truth))
+            truth = open_features(data, row, taught=True).truth if reader.supervision == "pixels" else None
+            labelled.append(replace(video, annotation=data.annotation(row), truth=truth))
     return labelled
 
 

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 
+from features.config.keys import PUBLISHED, InputColumns, feature_inputs, row_of, uncorrected_key
 from features.pipeline.dry_run.comparison import (
     Comparison,
     Reason,
@@ -10,6 +11,7 @@ from features.pipeline.dry_run.comparison import (
 )
 from features.pipeline.dry_run.earlier_runs import Baseline
 from features.pipeline.dry_run.videos import VideoChange, as_dict
+from features.pipeline.state.run import Run
 
 
 def feature_reason(comparison: Comparison, name: str) -> Reason:
@@ -32,22 +34,33 @@ def _feature_videos(comparison: Comparison, name: str, baseline: Baseline, only_
     """Yield why each video lacks a feature. With `only_new`, other settings already explain the known videos."""
     run = comparison.run
     changes = baseline.earlier.videos.new_rows | dict.fromkeys(comparison.retried_rows([name]), "retried")
-    keys: Mapping[str, str] = {}  # indexed only when needed, which takes long for a large dataset
+    # Both only when needed, since they take long for a large dataset.
+    keys: Mapping[str, str] = {}
+    inputs: Mapping[str, InputColumns] = {}
     for row in comparison.missing[name]:
         if row in changes:
             yield changes[row], run.videos[row].id
         elif not only_new:
             keys = keys or as_dict(baseline.earlier.feature_keys(baseline.name))
-            yield _key_change(comparison, name, row, keys.get(run.videos.digests[row])), run.videos[row].id
+            inputs = inputs or _inputs_below(run, name)
+            yield _key_change(run, name, inputs, row, keys.get(run.videos.digests[row])), run.videos[row].id
 
 
-def _key_change(comparison: Comparison, name: str, row: int, earlier_key: str | None) -> str:
+def _inputs_below(run: Run, name: str) -> dict[str, InputColumns]:
+    """Return the inputs of a feature and of all that it is computed from, by their names."""
+    facts = run.videos.facts(run.config.work)
+    return {each: feature_inputs(run.stages, each, facts, run.keys) for each in run.stages.needed([name])}
+
+
+def _key_change(run: Run, name: str, inputs: Mapping[str, InputColumns], row: int, earlier_key: str | None) -> str:
     """Return why a known video lacks a feature whose settings are unchanged."""
-    key = comparison.run.keys[name][row]
+    key = run.keys[name][row]
     if earlier_key is None:
         return "needed"
     if key == earlier_key:
         return "missing"
-    if any(recipe.roles for recipe in comparison.run.stages.needed([name]).values()):
+    if key and earlier_key == uncorrected_key(run.stages.recipes[name], row_of(inputs[name], row)):
+        return "corrected"
+    if any(role.startswith(PUBLISHED) for columns in inputs.values() for role in columns):
         return "files" if key else "files, unindexed"
     return "key"

@@ -5,6 +5,7 @@ from features.pipeline.dry_run.reasons import find_reasons
 from features.pipeline.dry_run.summary import describe
 from features.pipeline.state.evaluation.key import evaluation_key
 from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from features.store.layout import kind_of
 from features.store.manifest import Manifest
 
@@ -44,6 +45,7 @@ def _requested_keys(run: Run, manifest: Manifest, kind: str, key: str) -> dict[s
 
 
 def _model_key(run: Run, stage: ModelStage, kind: str) -> str:
+    data = ModelData(run, stage)
     if kind == "model":
-        return run.model_key(stage) if run.videos.known[run.rows_in_key(stage)].all() else ""
-    return run.scores_key(stage) if run.videos.known.all() else ""
+        return data.model_key if run.videos.known[data.rows_in_key].all() else ""
+    return data.scores_key if run.videos.known.all() else ""

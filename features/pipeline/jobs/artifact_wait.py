@@ -10,7 +10,8 @@ from pathlib import Path
 from features.errors import StoreError
 from features.pipeline.jobs.job import sleep
 from features.pipeline.jobs.job_logging import LOGGER
-from features.pipeline.state.run import Run, VideoSelection
+from features.pipeline.state.dataset.selection import VideoSelection
+from features.pipeline.state.run import Run
 from features.pipeline.state.training.checkpoints import lease_checkpoints
 from features.store.layout import kind_of
 from features.store.store import Store

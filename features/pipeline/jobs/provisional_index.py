@@ -8,6 +8,8 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from features.config.corrections import Timing
+from features.config.keys import video_keys
 from features.datasets.base import Video
 from features.datasets.precomputed.boxes import video_input_digests
 from features.errors import Transient
@@ -39,8 +41,9 @@ def try_provisional_index(plan: Plan, store: Store, scans: ScanCache, video: Vid
     if index is None or (index.display and scans.as_stored):
         return None
     files = video_input_digests(video, file_digests(scans, video, stages.roles))
-    keys = stages.keys(index.digest, files, index.rate, video=video.id)
-    return index if any(not store.has(stages.feature(name).kind, keys[name]) for name in decoding) else None
+    keys = video_keys(stages, index.digest, files, Timing(index.rate), video.id)
+    is_stored = all(keys[name] and store.has(stages.feature(name).kind, keys[name]) for name in decoding)
+    return None if is_stored else index
 
 
 def confirm_and_cache(scans: ScanCache, video: Video, index: VideoIndex, threads: int) -> VideoIndex:

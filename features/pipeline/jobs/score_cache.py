@@ -1,14 +1,13 @@
 """A trained model's per-video scores in the store, so that a run scores only the videos that are new."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 
-from features.config.stages import ModelStage
+from features.config.corrections import video_width_markers
 from features.models.base import Features, VideoScores
 from features.pipeline.jobs.part_store import Part, PartStore
-from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from features.store.artifact import Artifact
 from features.store.digest import artifact_key, digest
-from features.video.rate import snap_rate
 
 
 class StoredScoreCache:
@@ -17,10 +16,12 @@ class StoredScoreCache:
     reused  whether any video's scores were found in the store
     """
 
-    def __init__(self, run: Run, stage: ModelStage, model: Artifact, parts: PartStore) -> None:
-        self._stage, self._model, self._parts = stage, model.key, parts
-        self._keys = {run.videos.digests[row]: _feature_keys(run, stage, row) for row in run.scored(stage).used}
-        self._trained_cameras = _trained_cameras(run, stage, model)
+    def __init__(self, data: ModelData, model: Artifact, parts: PartStore) -> None:
+        self._stage = data.stage
+        self._model = model.key
+        self._parts = parts
+        self._keys = {data.run.videos.digests[row]: data.feature_keys(row) for row in data.scored.used}
+        self._trained_cameras = _trained_cameras(data, model)
         self._digests: dict[tuple[str, str, str], str] = {}
         self.reused = False
 
@@ -48,19 +49,13 @@ class StoredScoreCache:
         """Return the digest of all that a model can know about a video. Its name is not part of that."""
         identity = (video.source, camera, video.began)
         if identity not in self._digests:
-            shape = [video.frames, video.height, video.width, video.rate]
-            if snap_rate(video.rate) != video.rate:  # earlier releases derived widths from the exact rate
-                shape.append(snap_rate(video.rate))
+            shape = [video.frames, video.height, video.width, video.rate, *video_width_markers(video.rate)]
             self._digests[identity] = digest("video", [*identity, self._keys[video.source], shape])
         return self._digests[identity]
 
 
-def _feature_keys(run: Run, stage: ModelStage, row: int) -> Mapping[str, str]:
-    return {kind: run.keys[name][row] for kind, name in stage.reads.items()}
-
-
-def _trained_cameras(run: Run, stage: ModelStage, model: Artifact) -> set[str]:
+def _trained_cameras(data: ModelData, model: Artifact) -> set[str]:
     """Return the IDs of the cameras that the model may know, and "", which stands for an unknown camera."""
-    trained = {key for kind in stage.reads for key in model.meta["inputs"].get(kind, ())}
-    cameras = run.cameras(stage).items()
-    return {"", *(camera for row, camera in cameras if trained.intersection(_feature_keys(run, stage, row).values()))}
+    trained = {key for kind in data.stage.reads for key in model.meta["inputs"].get(kind, ())}
+    cameras = data.cameras.items()
+    return {"", *(camera for row, camera in cameras if trained.intersection(data.feature_keys(row).values()))}

@@ -8,6 +8,7 @@ from features.config.stages import ModelStage
 from features.models.user_model.checkpoints import Checkpoints
 from features.pipeline.state.run import Run
 from features.pipeline.state.training.checkpoints import checkpoints_root, resumed_checkpoints
+from features.pipeline.state.training.model_data import ModelData
 from features.store.inspection.usage import folder_bytes
 from features.utils.text.formatting import format_count, format_size
 
@@ -21,7 +22,7 @@ def checkpoint_notices(run: Run) -> Iterator[str]:
 
     used: set[Checkpoints] = set()
     for stage in run.stages.models:
-        key = run.model_key(stage)
+        key = ModelData(run, stage).model_key
         own = Checkpoints(root / key)
         used.add(own)  # those of a stored model stay until it has scored
         if not run.store.has("model", key):
@@ -39,7 +40,7 @@ def _checkpoints_with_work(root: Path) -> list[Checkpoints]:
 
 def _resume_notices(run: Run, stage: ModelStage, set_aside: Sequence[Checkpoints]) -> Iterator[str]:
     """Say where a training resumes from, and how to resume the work that was set aside instead."""
-    resumed = resumed_checkpoints(run, stage)
+    resumed = resumed_checkpoints(ModelData(run, stage))
     if resumed:
         folder = os.path.relpath(resumed.folder)
         yield f"{stage.label}: resuming from {folder}; any time estimate is for the whole training"

@@ -14,6 +14,7 @@ from features.evaluate.result_cache import ResultCache
 from features.extract.clips.table import FEATURES
 from features.pipeline.state.evaluation.key import resolve_evaluation, select_evaluated_videos
 from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from features.utils.text.formatting import format_count
 
 Shape = tuple[int, int]  # crops, channels
@@ -65,7 +66,7 @@ def _inputs_of_systems(run: Run) -> dict[str, tuple[Collection[str], set[int]]]:
         for name in (plain, *(smoothed_name(plain, each) for each in smoothings))
     }
     for stage in stages.models:
-        trained = (run.trained_on(each).used for each in (stages.members(stage) if stage.members else [stage]))
+        trained = (ModelData(run, each).trained_on.used for each in stages.members(stage))
         inputs[stage.label] = stages.model_features(stage), evaluated.union(*trained)
     return inputs
 

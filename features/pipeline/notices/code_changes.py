@@ -15,6 +15,7 @@ from features.pipeline.checks.stale_results import read_statistics, reuse_warnin
 from features.pipeline.notices.checkpoints import checkpoint_notices
 from features.pipeline.state.backend_names import own_backends
 from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from features.recipe import Recipe
 from features.utils.text.layout import MAX_LISTED, join_first
 
@@ -57,11 +58,11 @@ def own_model_notes(run: Run) -> Iterator[str]:
     readers: dict[tuple[str, str], dict[str, str]] = defaultdict(dict)
     for stage in run.stages.models:
         if isinstance(stage.recipe._unwrapped, UserCodeRecipe):
-            for facts in read_statistics(run.store, "scores", run.scores_key(stage)):
+            for facts in read_statistics(run.store, "scores", ModelData(run, stage).scores_key):
                 for remark in facts.get("remarks", ()):
                     remarks[remark].append(stage.label)
                 for output in facts.get(OUTPUTS, {}).items():
-                    readers[output][run.model_key(stage)] = stage.label
+                    readers[output][ModelData(run, stage).model_key] = stage.label
     yield from (f"{join_first(labels, MAX_LISTED)}: {remark}" for remark, labels in remarks.items())
     for (file, _), models in readers.items():
         if len(models) > 1:

@@ -20,6 +20,7 @@ from features.pipeline.notices.unscored_advice import BOX, TRACK, WINDOW, descri
 from features.pipeline.notices.weak_poses import untracked_weak_rows
 from features.pipeline.state.dataset.ground_truth import frame_labels
 from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from features.store.arrays.table import OFFSETS
 from features.store.artifact import Artifact
 
@@ -77,10 +78,10 @@ def measure_coverage(run: Run) -> list[Coverage]:
     with ExitStack() as stack:
         coverages, by_row = [], dict[int, list[Coverage]]()
         for stage in (stage for stage in run.stages.models if stage.reads.keys() & TABLES):
-            artifact = stack.enter_context(run.store.open("scores", run.scores_key(stage)))
+            artifact = stack.enter_context(run.store.open("scores", ModelData(run, stage).scores_key))
             if coverage := _empty_coverage(run, stage, artifact):
                 coverages.append(coverage)
-                for row in (row for row in run.scored(stage).used if run.videos[row].split == "test"):
+                for row in (row for row in ModelData(run, stage).scored.used if run.videos[row].split == "test"):
                     by_row.setdefault(row, []).append(coverage)
         for row, of_video in by_row.items():
             read, labels = cache(partial(_read_array, run, row)), frame_labels(run, row)

@@ -5,11 +5,13 @@ from dataclasses import replace
 
 import numpy as np
 
+from features.pipeline.state.dataset.selection import VideoSelection
 from features.pipeline.state.evaluation.caveats import untrained_features
 from features.pipeline.state.evaluation.key import evaluation_key, resolve_evaluation, select_evaluated_videos
 from features.pipeline.state.receipts import Receipt
 from features.pipeline.state.report_outputs import share_reports
-from features.pipeline.state.run import Run, VideoSelection
+from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from features.report.data import WorkStats
 from features.report.results.caveats.shared import UNTRAINED_ROW
 from features.utils.files.atomic import write_text
@@ -25,9 +27,12 @@ def work_rows(run: Run, done: Sequence[Receipt], evaluation: str) -> list[WorkSt
         work = _work_row(run, done, name, recipe.kind, keys, [selection])
         rows.append(replace(work, feature=name + UNTRAINED_ROW) if untrained_features(run, [name]) else work)
     if models := run.stages.models:
-        trained, scored = map(run.trained_on, models), map(run.scored, models)
-        rows.append(_work_row(run, done, "train", "model", {run.model_key(stage) for stage in models}, trained))
-        rows.append(_work_row(run, done, "score", "scores", {run.scores_key(stage) for stage in models}, scored))
+        trained = (ModelData(run, stage).trained_on for stage in models)
+        scored = (ModelData(run, stage).scored for stage in models)
+        model_keys = {ModelData(run, stage).model_key for stage in models}
+        scores_keys = {ModelData(run, stage).scores_key for stage in models}
+        rows.append(_work_row(run, done, "train", "model", model_keys, trained))
+        rows.append(_work_row(run, done, "score", "scores", scores_keys, scored))
     evaluated = select_evaluated_videos(resolve_evaluation(run.config, run.stages, run.videos.listed), run)
     return [*rows, _work_row(run, done, "evaluate", "evaluation", [evaluation], [evaluated])]
 

@@ -7,6 +7,7 @@ from features.pipeline.jobs.artifact_wait import wait_for_artifacts
 from features.pipeline.state.evaluation.key import evaluation_key
 from features.pipeline.state.plan import Plan
 from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from features.store.digest import digest
 from features.store.pointers import Pointer
 
@@ -60,9 +61,9 @@ def wait_for_features(run: Run, rules: Sequence[str]) -> None:
 def _keys_by_name(run: Run, rules: Sequence[str]) -> dict[str, dict[str, str]]:
     """Return feature or kind -> video ID, model label or dataset -> key."""
     if "train" in rules:
-        return {"model": {stage.label: run.model_key(stage) for stage in run.stages.models}}
+        return {"model": {stage.label: ModelData(run, stage).model_key for stage in run.stages.models}}
     if "score" in rules:
-        return {"scores": {stage.label: run.scores_key(stage) for stage in run.stages.models}}
+        return {"scores": {stage.label: ModelData(run, stage).scores_key for stage in run.stages.models}}
     if "evaluate" in rules:
         return {"evaluation": {run.called: evaluation_key(run)}}
 

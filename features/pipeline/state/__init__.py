@@ -7,9 +7,9 @@
 The packages:
 
 - `dataset`: the run's videos and their labels.
-- `training`: what its models get.
+- `training`: each model's videos, labels and keys, and what it gets.
 - `evaluation`: what its evaluation covers, and that key.
 
-Building a run and dividing it into jobs belong in `planning`. A feature's key is defined by `Stages.keys`, in
-`features.config.stages`.
+Building a run and dividing it into jobs belong in `planning`. `features.config.keys` defines a feature's key, and
+`training.model_data` those of a model and its scores.
 """

@@ -13,6 +13,7 @@ from features.config.trained.footage import describe_clock
 from features.errors import ConfigError, StoreError
 from features.pipeline.state.dataset.samples import has_returned, set_apart_from_sample
 from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from features.store.digest import digest
 from features.store.lookup.manifest_cache import read_current
 from features.store.manifest import Manifest, new_manifest, project_id, project_of
@@ -248,7 +249,7 @@ def _feature_keys(run: Run) -> dict[str, dict[str, str]]:
 def _named_keys(run: Run, evaluation: str) -> dict[str, dict[str, str]]:
     """Return the keys of the dataset-level artifacts, such as models and scores, by kind and name."""
     return {
-        "model": {f"{run.called}/{stage.label}": run.model_key(stage) for stage in run.stages.models},
-        "scores": {f"{run.called}/{stage.label}": run.scores_key(stage) for stage in run.stages.models},
+        "model": {f"{run.called}/{stage.label}": ModelData(run, stage).model_key for stage in run.stages.models},
+        "scores": {f"{run.called}/{stage.label}": ModelData(run, stage).scores_key for stage in run.stages.models},
         "evaluation": {run.called: evaluation} if evaluation else {},
     }

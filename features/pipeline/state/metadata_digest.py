@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import numpy as np
 
-from features.datasets.base import Dataset, Video
+from features.datasets.base import Annotation, Dataset, Video
 from features.errors import DatasetError
 from features.pipeline.state.dataset.videos import RunVideos
 
@@ -43,3 +43,13 @@ def _label_bytes(dataset: Dataset, video: str, frames: int) -> bytes:
     except DatasetError:  # the survey reports it, unless frames that cannot be decoded explain it
         return b"invalid"
     return _NO_LABEL_BYTES if labels is None else np.ascontiguousarray(labels, np.int8).tobytes()
+
+
+def annotation_content(annotation: Annotation | None) -> list[object] | None:
+    """Return an annotation as it enters a key. `filed_as` is left out if empty, so that earlier keys stay valid."""
+    if annotation is None:
+        return None
+    content: list[object] = [annotation.category, annotation.runs]
+    if annotation.filed_as:
+        content.append(annotation.filed_as)
+    return content

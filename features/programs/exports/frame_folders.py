@@ -10,7 +10,6 @@ from pathlib import Path
 
 import numpy as np
 
-from features.config.stages import ModelStage
 from features.datasets.base import NORMAL
 from features.datasets.files import write_array
 from features.errors import FeaturesError
@@ -26,6 +25,7 @@ from features.pipeline.state.dataset.videos import RunVideos
 from features.pipeline.state.run import Run
 from features.pipeline.state.run_model import RunRecipe
 from features.pipeline.state.training.exports import SharedExport, Written, write_small_files
+from features.pipeline.state.training.model_data import ModelData
 from features.programs.exports.links import Links
 from features.programs.exports.run_library import require_planned_videos
 from features.programs.exports.unlabelled_export import anonymous_name
@@ -56,13 +56,14 @@ def image_names(count: int) -> list[str]:
     return [f"{number:0{digits}d}.jpg" for number in range(count)]
 
 
-def export_frame_folders(run: Run, stage: ModelStage, folder: Path, links: Links) -> None:
+def export_frame_folders(data: ModelData, folder: Path, links: Links) -> None:
     """Link to each video's images, and write `test.csv` with the test videos in the order of their folders."""
-    names = frame_folder_names(run, stage)
-    rows = run.trained_on(stage).used
+    run = data.run
+    names = frame_folder_names(data)
+    rows = data.trained_on.used
     training = _by_name(names, [row for row in rows if run.training_category(row) == NORMAL])
     testing = _by_name(names, [row for row in rows if run.videos[row].split == "test"])
-    validation = _by_name(names, run.validated_on(stage).used)
+    validation = _by_name(names, data.validated_on.used)
     export = frame_export(run)
     for split, videos in (("training", training), ("validation", validation)):
         for name, row in videos.items():
@@ -72,26 +73,27 @@ def export_frame_folders(run: Run, stage: ModelStage, folder: Path, links: Links
     for name, row in testing.items():
         images = export.files(row)
         links.add_tree(images, folder / "testing/frames" / name)
-        lengths[run.videos[row].id if stage.recipe._gets_test_labels else name] = len(images.files)
+        lengths[run.videos[row].id if data.gets_test_labels else name] = len(images.files)
     write_score_order(folder / SCORE_ORDER_NAME, lengths.items())
 
-    if stage.recipe._gets_test_labels:
+    if data.gets_test_labels:
         for name, row in testing.items():
             if (labels := frame_labels(run, row)) is not None:
                 write_array(folder / "testing/test_frame_mask" / f"{name}.npy", labels)
-        require_planned_videos(run, stage, open_dataset(run.config))
+        require_planned_videos(data, open_dataset(run.config))
 
 
-def frame_folder_names(run: Run, stage: ModelStage) -> dict[int, str]:
+def frame_folder_names(data: ModelData) -> dict[int, str]:
     """Return row -> the name of a video's folder."""
-    assert isinstance(stage.recipe, RunRecipe)
-    rows = run.trained_on(stage).used
-    names = {row: anonymous_name(run.videos.digests[row]) for row in (*rows, *run.validated_on(stage).used)}
-    if not stage.recipe._gets_test_labels:
+    run = data.run
+    assert isinstance(data.recipe, RunRecipe)
+    rows = data.trained_on.used
+    names = {row: anonymous_name(run.videos.digests[row]) for row in (*rows, *data.validated_on.used)}
+    if not data.gets_test_labels:
         return names
 
     by_split = [[row for row in rows if run.videos[row].split == split] for split in ("train", "test")]
-    for group in [rows] if stage.recipe._plain_inputs else by_split:  # the inputs of both splits share a folder
+    for group in [rows] if data.recipe._plain_inputs else by_split:  # the inputs of both splits share a folder
         real = file_names([run.videos[row].id for row in group], together=True)
         names |= {row: real[run.videos[row].id] for row in group}
     return names

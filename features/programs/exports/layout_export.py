@@ -2,7 +2,6 @@
 
 from pathlib import Path
 
-from features.config.stages import ModelStage
 from features.datasets.limit import limited_videos
 from features.errors import ConfigError, DatasetError
 from features.exchange.export.clips import export_for_trainer
@@ -18,15 +17,16 @@ from features.exchange.trainers.steps import ConfigOptions, FurtherExport, Score
 from features.pipeline.jobs.job_logging import LOGGER
 from features.pipeline.planning.run_loader import open_dataset
 from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from features.programs.exports.links import Links
 from features.programs.exports.run_library import RunLibrary, require_planned_videos
 from features.programs.exports.shared_files import LinkedVideos
 from features.utils.files.atomic import write_text
 
 
-def export_layout(run: Run, stage: ModelStage, trainer: Trainer, crop: int | None, out: Path, links: Links) -> Script:
+def export_layout(data: ModelData, trainer: Trainer, crop: int | None, out: Path, links: Links) -> Script:
     """Export the model's videos, and return the trainer's steps."""
-    library = RunLibrary(run, stage)
+    library = RunLibrary(data)
     name = trainer.repository.name
     scripts: list[Script] = []
 
@@ -37,21 +37,22 @@ def export_layout(run: Run, stage: ModelStage, trainer: Trainer, crop: int | Non
             raise ConfigError(script.obstacle)
         scripts.append(script)
 
-    linked = LinkedVideos(run, stage, links)
-    missing = _export(library, run, trainer, crop, out, ConfigOptions(on_script=take), linked)
+    linked = LinkedVideos(data, links)
+    missing = _export(library, data.run, trainer, crop, out, ConfigOptions(on_script=take), linked)
     for line in missing:
         LOGGER.info("not exported: %s", line.strip())
     if not scripts:
         raise DatasetError(f"{name} needs every video, but {missing[0].strip()}")
     for step in scripts[0].select(FurtherExport):
-        _export_further(library, run, step)
-    require_planned_videos(run, stage, linked.dataset)
+        _export_further(library, data.run, step)
+    require_planned_videos(data, linked.dataset)
     return scripts[0]
 
 
-def labelled_names(run: Run, stage: ModelStage, trainer: Trainer) -> dict[int, str]:
+def labelled_names(data: ModelData, trainer: Trainer) -> dict[int, str]:
     """Return row -> a video's name in the files of `export_layout`."""
-    rows = run.trained_on(stage).used
+    run = data.run
+    rows = data.trained_on.used
     if trainer.kind == "poses":
         videos = limited_videos(open_dataset(run.config), run.config.limit)
         names = shanghaitech_names({video.id: video.split for video in videos})

@@ -5,12 +5,11 @@ from collections.abc import Collection, Mapping
 from functools import cached_property
 from typing import Any
 
-from features.config.stages import ModelStage
 from features.datasets.base import Dataset
 from features.datasets.limit import limited_videos
 from features.errors import DatasetError, NotStored
 from features.pipeline.state.dataset.ground_truth import video_metadata_json
-from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from features.store.artifact import Artifact
 from features.store.layout import kind_of
 from features.store.library import Library
@@ -23,12 +22,13 @@ class RunLibrary(Library):
     `names` maps each kind that it offers to a feature. By default, those are the model's inputs.
     """
 
-    def __init__(self, run: Run, stage: ModelStage, names: Mapping[str, str] | None = None) -> None:
+    def __init__(self, data: ModelData, names: Mapping[str, str] | None = None) -> None:
+        run = data.run
         super().__init__(run.store)
         self._run = run
-        self._names = names or stage.reads
-        self._rows = {run.videos[row].id: row for row in run.trained_on(stage).used}
-        self._rows |= {run.videos[row].id: row for row in run.validated_on(stage).used}
+        self._names = names or data.stage.reads
+        self._rows = {run.videos[row].id: row for row in data.trained_on.used}
+        self._rows |= {run.videos[row].id: row for row in data.validated_on.used}
 
     def source(self, dataset: str, video: str) -> str | None:
         """Return a video's digest."""
@@ -53,10 +53,11 @@ class RunLibrary(Library):
         return DatasetMetadata(self._run.called, json.loads(video_metadata_json(self._run)))
 
 
-def require_planned_videos(run: Run, stage: ModelStage, dataset: Dataset) -> None:
+def require_planned_videos(data: ModelData, dataset: Dataset) -> None:
     """Raise DatasetError if a video's split or labels differ from those in the key: exports list the dataset anew."""
+    run = data.run
     listed = {video.id: video for video in limited_videos(dataset, run.config.limit)}
-    for row in run.trained_on(stage).used:
+    for row in data.trained_on.used:
         name = run.videos[row].id
         if name not in listed or run.exported_fact(row, listed[name], dataset) != run.exported_facts[row]:
             raise DatasetError(f"the split or labels of {name} have changed since the run was planned; run again")

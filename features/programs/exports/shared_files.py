@@ -29,6 +29,7 @@ from features.pipeline.state.dataset.videos import RunVideos
 from features.pipeline.state.run import Run
 from features.pipeline.state.run_model import shared_exports, usable_rows
 from features.pipeline.state.training.exports import ExportSize, SharedExport, Written
+from features.pipeline.state.training.model_data import ModelData
 from features.programs.exports.links import Links
 from features.programs.exports.run_library import RunLibrary, require_planned_videos
 from features.video.scan import open_scan_cache
@@ -43,27 +44,26 @@ def layout_features(stage: ModelStage, trainer: Trainer) -> tuple[str, ...]:
     return tuple(map(stage.feature, trainer.reads))
 
 
-def _layout_rows(run: Run, stage: ModelStage) -> tuple[int, ...]:
+def _layout_rows(data: ModelData) -> tuple[int, ...]:
     """Return the usable rows without those of the validation videos, which no layout has."""
-    listed = set(run.training_rows(stage))
-    return tuple(row for row in usable_rows(run, stage) if row in listed)
+    listed = set(data.training_rows)
+    return tuple(row for row in usable_rows(data) if row in listed)
 
 
-def trainer_export(run: Run, stage: ModelStage, trainer: Trainer, crop: int | None, size: ExportSize) -> SharedExport:
+def trainer_export(data: ModelData, trainer: Trainer, crop: int | None, size: ExportSize) -> SharedExport:
     """Return the export of a model's features in a trainer's layout. Its lists and labels are each training's own."""
     if trainer.kind == "clips":
-        return clip_export(run, stage, stage.reads["clips"], TRAINERS[trainer.layout], crop, size)
+        return clip_export(data, data.stage.reads["clips"], TRAINERS[trainer.layout], crop, size)
     if trainer.kind == "poses":
-        return _pose_export(run, stage, trainer, size)
-    return _cube_export(run, stage, trainer, size)
+        return _pose_export(data, trainer, size)
+    return _cube_export(data, trainer, size)
 
 
-def clip_export(
-    run: Run, stage: ModelStage, name: str, layout: TrainerLayout, crop: int | None, size: ExportSize
-) -> SharedExport:
+def clip_export(data: ModelData, name: str, layout: TrainerLayout, crop: int | None, size: ExportSize) -> SharedExport:
     """Return the export of a clip feature in a layout's format. Its facts are each video's `StoredClips`, in order."""
-    library = cache(lambda: RunLibrary(run, stage, {"clips": name}))
-    together = _layout_rows(run, stage) if layout.format.holds_many else ()
+    run = data.run
+    library = cache(lambda: RunLibrary(data, {"clips": name}))
+    together = _layout_rows(data) if layout.format.holds_many else ()
     ids = [run.videos[row].id for row in together]
 
     def write(row: int, folder: Path) -> Written:
@@ -81,9 +81,10 @@ def clip_export(
     return SharedExport(run, (name,), form, write, size, together, listing=json.dumps(ids))
 
 
-def _pose_export(run: Run, stage: ModelStage, trainer: Trainer, size: ExportSize) -> SharedExport:
+def _pose_export(data: ModelData, trainer: Trainer, size: ExportSize) -> SharedExport:
+    run = data.run
     name = trainer.layout
-    library = cache(lambda: RunLibrary(run, stage))
+    library = cache(lambda: RunLibrary(data))
     scans = cache(lambda: open_scan_cache(run.store))
 
     def write(row: int, folder: Path) -> Written:
@@ -91,28 +92,29 @@ def _pose_export(run: Run, stage: ModelStage, trainer: Trainer, size: ExportSize
         POSE_LAYOUTS[name].write(folder, STEM, people)
         return Written(_list_files(folder), {})
 
-    return SharedExport(run, layout_features(stage, trainer), name, write, size)
+    return SharedExport(run, layout_features(data.stage, trainer), name, write, size)
 
 
-def _cube_export(run: Run, stage: ModelStage, trainer: Trainer, size: ExportSize) -> SharedExport:
+def _cube_export(data: ModelData, trainer: Trainer, size: ExportSize) -> SharedExport:
     """Both trainers number the cubes and frames of a whole split, which has no abnormal training videos."""
+    run = data.run
     name = trainer.layout
-    together = _layout_rows(run, stage)
+    together = _layout_rows(data)
     facts = [run.exported_facts[row] if run.videos[row].split == "train" else run.videos[row].id for row in together]
 
     def write(row: int, folder: Path) -> Written:
         for kind in CUBE_TRAINERS[name].reads:
-            _, missing = export_for_cube_trainer(RunLibrary(run, stage), run.config, kind, folder, name)
+            _, missing = export_for_cube_trainer(RunLibrary(data), run.config, kind, folder, name)
             if missing and kind == "cubes":
                 raise NotStored(missing[0].strip())
-        require_planned_videos(run, stage, open_dataset(run.config))
+        require_planned_videos(data, open_dataset(run.config))
         return Written(_list_files(folder), {})
 
     def layout_bytes(videos: RunVideos, rows: Sequence[int]) -> int:
         return _COPIES_OF_CUBES.get(name, 1) * size(videos, rows) + _image_bytes(run, name, videos, rows)
 
     listing = json.dumps([run.dataset.name, facts])
-    return SharedExport(run, layout_features(stage, trainer), name, write, layout_bytes, together, listing)
+    return SharedExport(run, layout_features(data.stage, trainer), name, write, layout_bytes, together, listing)
 
 
 def _image_bytes(run: Run, layout: str, videos: RunVideos, rows: Sequence[int]) -> int:
@@ -131,12 +133,13 @@ def _list_files(folder: Path) -> list[Path]:
 class LinkedVideos:
     """Gives a trainer's layout the files of a model's `trainer_export`, by video ID."""
 
-    def __init__(self, run: Run, stage: ModelStage, links: Links) -> None:
-        export = next(iter(shared_exports(run, [stage])))
+    def __init__(self, data: ModelData, links: Links) -> None:
+        run = data.run
+        export = next(iter(shared_exports([data])))
         self._export = export
         self._dataset_name = run.called
         self.dataset = open_dataset(run.config)  # it lists the videos when an export first asks for them
-        self._rows = {run.videos[row].id: row for row in run.trained_on(stage).used}
+        self._rows = {run.videos[row].id: row for row in data.trained_on.used}
         self._links = links
         self._files = cache(export.files)
         self._positions = {row: position for position, row in enumerate(export.together)}

@@ -8,7 +8,6 @@ from typing import Any
 
 import numpy as np
 
-from features.config.stages import ModelStage
 from features.datasets.annotations.clip_labels import CLIP_FRAMES
 from features.datasets.base import NORMAL
 from features.exchange.export.artifacts import write_contents
@@ -16,9 +15,9 @@ from features.exchange.export.contents import ArtifactContents, read_contents
 from features.exchange.trainers.clips.rtfm import RTFM_LAYOUT
 from features.extract.clips.imported import ClipImportRecipe
 from features.pipeline.state.evaluation.scope import has_estimated_lengths
-from features.pipeline.state.run import Run
 from features.pipeline.state.run_model import RunRecipe
 from features.pipeline.state.training.exports import ExportSize, SharedExport, Written
+from features.pipeline.state.training.model_data import ModelData
 from features.programs.exports.links import Links
 from features.programs.exports.run_library import RunLibrary
 from features.programs.exports.shared_files import STEM, clip_export
@@ -34,21 +33,22 @@ def anonymous_name(source: str) -> str:
 
 
 def export_unlabelled(
-    run: Run, stage: ModelStage, folder: Path, links: Links, layout_names: Mapping[int, str] | None = None
+    data: ModelData, folder: Path, links: Links, layout_names: Mapping[int, str] | None = None
 ) -> None:
     """Link to each input's files, and write the lists that a layout has not. The order of all files follows the names.
 
     `layout_names` maps the rows of a layout's videos to their names in it.
     """
-    assert isinstance(stage.recipe, RunRecipe)
-    validated = run.validated_on(stage).used
-    rows = [*run.trained_on(stage).used, *validated]
+    run = data.run
+    assert isinstance(data.recipe, RunRecipe)
+    validated = data.validated_on.used
+    rows = [*data.trained_on.used, *validated]
     names = {row: anonymous_name(run.videos.digests[row]) for row in rows} | dict(layout_names or {})
     is_native = run.stages.sampling.policy == "native"  # then no video's index has to be read
     lengths = {row: int(run.videos.frames[row]) if is_native else run.frames(row) for row in rows}
 
-    subfolders = {name: kind for kind, name in stage.reads.items()}
-    for export in reversed(stage.recipe._plain_exports(run, stage)):  # so that the first input decides the lengths
+    subfolders = {name: kind for kind, name in data.stage.reads.items()}
+    for export in reversed(data.recipe._plain_exports(data)):  # so that the first input decides the lengths
         kind = subfolders[export.features[0]]
         for row in sorted(rows, key=names.__getitem__):
             files = export.files(row)
@@ -56,20 +56,21 @@ def export_unlabelled(
             links.add(files, [f"{folder}/{kind}/{names[row]}{suffix}" for suffix in suffixes])
             lengths[row] = files.facts.get("frames", lengths[row])
 
-    _write_lists(run, stage, names, lengths, folder)
+    _write_lists(data, names, lengths, folder)
     validation = {names[row]: row for row in validated}
-    write_validation_files(run, stage, validation, {names[row]: lengths[row] for row in validated}, folder)
+    write_validation_files(data, validation, {names[row]: lengths[row] for row in validated}, folder)
 
 
 def unlabelled_exports(
-    run: Run, stage: ModelStage, kinds: Sequence[str], revision: int, size: Callable[..., ExportSize]
+    data: ModelData, kinds: Sequence[str], revision: int, size: Callable[..., ExportSize]
 ) -> Iterator[SharedExport]:
     """Yield each feature as `features export` writes it. The array of clips is apart, since RTFM reads the same.
 
     `size` returns the estimate for the features that it is given.
     """
-    library = cache(lambda: RunLibrary(run, stage))
-    strides = _strides_that_hide_lengths(run, stage) if kinds else {}
+    run = data.run
+    library = cache(lambda: RunLibrary(data))
+    strides = _strides_that_hide_lengths(data) if kinds else {}
 
     def write(kind: str, row: int, folder: Path) -> Written:
         facts: dict[str, Any] = {}
@@ -84,26 +85,27 @@ def unlabelled_exports(
         return Written(files, facts | {"suffixes": [file.name.removeprefix(STEM) for file in files]})
 
     for kind in dict.fromkeys(kinds):
-        name = stage.feature(kind)
+        name = data.stage.feature(kind)
         if kind_of(kind) == "clips":
             form = f"whole-table{revision}" if kind in strides else f"table{revision}"
             yield SharedExport(run, (name,), form, partial(write, kind), size())
-            yield clip_export(run, stage, name, RTFM_LAYOUT, None, size(name))
+            yield clip_export(data, name, RTFM_LAYOUT, None, size(name))
         else:
             yield SharedExport(run, (name,), f"table{revision}", partial(write, kind), size(name))
 
 
-def _strides_that_hide_lengths(run: Run, stage: ModelStage) -> dict[str, int]:
+def _strides_that_hide_lengths(data: ModelData) -> dict[str, int]:
     """Return input -> the stride of its imported clips, if some lengths are estimated as whole clips of 16 frames.
 
     Often, only the abnormal videos' masks give other lengths.
     """
-    sources = {kind: each for kind, name in stage.reads.items() for each in run.stages.feature(name).backends}
+    run = data.run
+    sources = {kind: each for kind, name in data.stage.reads.items() for each in run.stages.feature(name).backends}
     imports = {kind: each for kind, each in sources.items() if isinstance(each, ClipImportRecipe)}
     strides = {kind: each.stride for kind, each in imports.items() if each.layout == "clips"}
     if CLIP_FRAMES not in strides.values() or run.stages.sampling.policy != "native":
         return {}
-    return strides if has_estimated_lengths([run.videos[row] for row in run.training_rows(stage)]) else {}
+    return strides if has_estimated_lengths([run.videos[row] for row in data.training_rows]) else {}
 
 
 def _with_whole_clips(contents: ArtifactContents, stride: int) -> ArtifactContents:
@@ -113,13 +115,11 @@ def _with_whole_clips(contents: ArtifactContents, stride: int) -> ArtifactConten
     return replace(contents, table={**contents.table, **spans})
 
 
-def _write_lists(
-    run: Run, stage: ModelStage, names: Mapping[int, str], lengths: Mapping[int, int], folder: Path
-) -> None:
+def _write_lists(data: ModelData, names: Mapping[int, str], lengths: Mapping[int, int], folder: Path) -> None:
     train: set[str] = set()
     test: set[str] = set()
-    for row in run.trained_on(stage).used:
-        if category := run.training_category(row):
+    for row in data.trained_on.used:
+        if category := data.run.training_category(row):
             train.add(csv_line(names[row], lengths[row], int(category != NORMAL), category))
         else:
             test.add(csv_line(names[row], lengths[row]))

@@ -9,7 +9,6 @@ from pathlib import Path
 
 import numpy as np
 
-from features.config.stages import ModelStage
 from features.datasets.annotations.clip_labels import CLIP_FRAMES
 from features.datasets.base import NORMAL, Annotation
 from features.datasets.files import write_array
@@ -29,6 +28,7 @@ from features.exchange.trainers.poses.table import POSE_LAYOUTS
 from features.exchange.trainers.score_order import SCORE_ORDER_NAME, write_score_order
 from features.pipeline.state.run import Run
 from features.pipeline.state.run_model import RunRecipe
+from features.pipeline.state.training.model_data import ModelData
 from features.programs.exports.links import Links
 from features.programs.exports.run_library import RunLibrary
 from features.programs.exports.shared_files import LinkedVideos
@@ -55,40 +55,39 @@ def listed_name(name: str, training_class: str) -> str:
     return name + _NORMAL_SUFFIX if training_class == NORMAL else name
 
 
-def export_unlabelled_layout(
-    run: Run, stage: ModelStage, trainer: Trainer, crop: int | None, folder: Path, links: Links
-) -> None:
+def export_unlabelled_layout(data: ModelData, trainer: Trainer, crop: int | None, folder: Path, links: Links) -> None:
     """Write the layout, and `test.csv` with the test videos in the order of its lists and folders."""
-    rows: Rows = {(run.videos[row].split, name): row for row, name in _name_rows(run, stage, trainer).items()}
-    linked = LinkedVideos(run, stage, links)
+    run = data.run
+    rows: Rows = {(run.videos[row].split, name): row for row, name in _name_rows(data, trainer).items()}
+    linked = LinkedVideos(data, links)
     if trainer.kind == "clips":
         lengths = _export_clips(run, linked, trainer, rows, crop, folder)
     else:
-        lengths = _export_poses(run, RunLibrary(run, stage), linked, trainer, rows, folder)
+        lengths = _export_poses(run, RunLibrary(data), linked, trainer, rows, folder)
     write_score_order(folder / SCORE_ORDER_NAME, lengths.items())
 
 
-def _name_rows(run: Run, stage: ModelStage, trainer: Trainer) -> dict[int, str]:
+def _name_rows(data: ModelData, trainer: Trainer) -> dict[int, str]:
     """Return row -> name, in the order of the splits and the names."""
-    assert isinstance(stage.recipe, RunRecipe)
+    assert isinstance(data.recipe, RunRecipe)
     # The inputs of both splits share a folder, so their numbers must differ.
-    scenes = {"train": 2 if stage.recipe._plain_inputs else 1, "test": 1}
-    digests = run.videos.digests
+    scenes = {"train": 2 if data.recipe._plain_inputs else 1, "test": 1}
+    digests = data.run.videos.digests
     names: dict[int, str] = {}
     for split, scene in scenes.items():
-        of_split = (row for row in run.trained_on(stage).used if run.videos[row].split == split)
+        of_split = (row for row in data.trained_on.used if data.run.videos[row].split == split)
         rows = sorted(of_split, key=digests.__getitem__)
         by_source = layout_names(trainer, (digests[row] for row in rows), scene)
         names |= {row: by_source[digests[row]] for row in rows}
     return names
 
 
-def unlabelled_names(run: Run, stage: ModelStage, trainer: Trainer) -> dict[int, str]:
+def unlabelled_names(data: ModelData, trainer: Trainer) -> dict[int, str]:
     """Return row -> a video's name in the layout's lists and folders."""
-    names = _name_rows(run, stage, trainer)
+    names = _name_rows(data, trainer)
     if trainer.kind != "clips":
         return names
-    return {row: listed_name(name, run.training_category(row)) for row, name in names.items()}
+    return {row: listed_name(name, data.run.training_category(row)) for row, name in names.items()}
 
 
 def write_unlabelled_lists(

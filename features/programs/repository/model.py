@@ -27,7 +27,7 @@ class RepositoryModel(JobModel[RepositoryRecipe]):
 
     def _prepare(self, folder: Path, scratch: Path) -> Program:
         export = scratch / "data"
-        script = export_layout(self.run, self.stage, self.recipe._trainer, self.recipe.crop, export, self._links)
+        script = export_layout(self.data, self.recipe._trainer, self.recipe.crop, export, self._links)
         script = replace(script, steps=[*self._use_local_clip(), *self._adapt(script)])
         borrow_commits(self.recipe.code, script.commit, script.code)
         write_text(export / _START_FILE, _SEED.format(self.recipe.seed))

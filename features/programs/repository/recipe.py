@@ -9,14 +9,13 @@ from typing import Any, ClassVar, Self
 
 from pydantic import Field
 
-from features.config.stages import ModelStage
 from features.errors import ConfigError
 from features.evaluate import caveats
 from features.exchange.trainers.layouts import TRAINER_BY_NAME, Trainer
 from features.extract.parameters import validate_options
 from features.extract.pretrained.clones import clone_problem, find_clone
 from features.extract.pretrained.weights import find_weights
-from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from features.programs.packages import missing_packages
 from features.programs.recipe import JobRecipe, job_options
 from features.recipe import Context, Weights
@@ -90,8 +89,8 @@ class RepositoryRecipe(JobRecipe):
         changes = [caveats.CHANGED_TRAINING] if self.args or self.edits else []
         return (caveats.GETS_TEST_LABELS, *changes)
 
-    def _input_problem(self, run: Run, stage: ModelStage) -> str:
-        return super()._input_problem(run, stage) or clone_problem(self.code, self._trainer.repository.commit)
+    def _input_problem(self, data: ModelData) -> str:
+        return super()._input_problem(data) or clone_problem(self.code, self._trainer.repository.commit)
 
     def _software_problem(self) -> str:
         repository = self._trainer.repository

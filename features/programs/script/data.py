@@ -10,6 +10,7 @@ from features.extract.feature import Machine
 from features.installation import snakemake_command
 from features.pipeline.planning.run_loader import open_run
 from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from features.programs.script.model import ScriptModel
 from features.programs.script.recipe import ScriptRecipe
 from features.store.layout import kind_of
@@ -33,21 +34,19 @@ def export_data(config: Config, label: str | None, out: Path) -> tuple[list[str]
     run = open_run(config)
     stage = _with_test_videos(_choose_script(run, label))
     assert isinstance(stage.recipe, ScriptRecipe)
-    _require_features(run, stage)
-    if problem := stage.recipe._input_problem(run, stage):
+    data = ModelData(run, stage)
+    _require_features(data)
+    if problem := stage.recipe._input_problem(data):
         raise DatasetError(problem)
 
-    model = ScriptModel(stage.recipe, Machine())
-    model.run = run
-    model.stage = stage
     try:
-        model._export(out.absolute(), stage)
+        ScriptModel(data, Machine())._export(out.absolute(), data)
     except BaseException:
         for path in out.glob("*"):
             remove_path(path)
         raise
 
-    videos = run.select_usable_videos(stage.reads.values(), _rows(run, stage))
+    videos = run.select_usable_videos(stage.reads.values(), _rows(data))
     missing = [f"  {run.videos[row].id}: {reason}" for row, reason in videos.failed.items()]
     return [f"{out}: the data of {stage.label}, with {format_count(len(videos.used), 'video')}"], missing
 
@@ -78,22 +77,22 @@ def _with_test_videos(stage: ModelStage) -> ModelStage:
     return replace(stage, recipe=stage.recipe.model_copy(update={"score": ""}))
 
 
-def _rows(run: Run, stage: ModelStage) -> list[int]:
-    return sorted({*run.training_rows(stage), *run.rows_for_validation(stage)})
+def _rows(data: ModelData) -> list[int]:
+    return sorted({*data.training_rows, *data.rows_for_validation})
 
 
-def _require_features(run: Run, stage: ModelStage) -> None:
+def _require_features(data: ModelData) -> None:
     """Raise NotStored unless each video has the script's features, or has failed."""
-    rows = _rows(run, stage)
-    for name in stage.reads.values():
-        if absent := [row for row in rows if not run.present[name][row] and row not in run.failed[name]]:
+    rows = _rows(data)
+    for name in data.stage.reads.values():
+        if absent := [row for row in rows if not data.run.present[name][row] and row not in data.run.failed[name]]:
             problem = f"the store lacks the {name} of {format_count(len(absent), 'video')}"
-            raise NotStored(f"{problem}; to compute them without a training, run `{_feature_command(run, stage)}`")
+            raise NotStored(f"{problem}; to compute them without a training, run `{_feature_command(data)}`")
 
 
-def _feature_command(run: Run, stage: ModelStage) -> str:
+def _feature_command(data: ModelData) -> str:
     """Return a command that computes all of a script's features. Without its models, a run has no validation videos."""
-    if not run.rows_for_validation(stage):
+    if not data.rows_for_validation:
         return "features run --config-file CONFIG --config 'models=[]'"
-    targets = " ".join(dict.fromkeys(map(kind_of, stage.reads.values())))
+    targets = " ".join(dict.fromkeys(map(kind_of, data.stage.reads.values())))
     return f"{snakemake_command()} {targets} --cores all --configfile CONFIG"

@@ -7,7 +7,6 @@ from contextlib import contextmanager, suppress
 from functools import cached_property
 from pathlib import Path
 
-from features.config.stages import ModelStage
 from features.errors import ConfigError, DatasetError, Unwritable, UserCodeError
 from features.exchange.file_archive import CODE, OUT, changed_paths, list_tree, store_files
 from features.extract.feature import Machine
@@ -17,6 +16,7 @@ from features.pipeline.jobs.artifact_wait import checkpoints_lock
 from features.pipeline.jobs.job_logging import LOGGER
 from features.pipeline.state.run_model import as_tested
 from features.pipeline.state.training.checkpoints import DATA, checkpoints_root, mark_data
+from features.pipeline.state.training.model_data import ModelData
 from features.programs.exports.frame_folders import export_frame_folders, frame_folder_names
 from features.programs.exports.layout_export import copy_score_order, export_layout, labelled_names
 from features.programs.exports.unlabelled_export import anonymous_name, export_unlabelled
@@ -42,8 +42,8 @@ from features.utils.text.quoting import quote_shell
 class ScriptModel(JobModel[ScriptRecipe]):
     """Keeps the copy of the code beside the script's outputs, since many scripts save their checkpoints there."""
 
-    def __init__(self, recipe: ScriptRecipe, machine: Machine) -> None:
-        super().__init__(recipe, machine)
+    def __init__(self, data: ModelData, machine: Machine) -> None:
+        super().__init__(data, machine)
         self._lists: set[str] | None = None  # the files of `{data}` that are not shared, once it is complete
         self._watched: dict[Path, WatchedPath] = {}  # the paths outside the code that the commands name
 
@@ -62,7 +62,7 @@ class ScriptModel(JobModel[ScriptRecipe]):
                 ) from None
             raise
 
-        note_history(resume.resolve() / OUT, self.stage.label, out)
+        note_history(resume.resolve() / OUT, self.data.stage.label, out)
 
     def _describe_withheld_code(self, error: Exception) -> str:
         """Explain an error that names a file of `score_code`. The training may compute that name."""
@@ -84,7 +84,7 @@ class ScriptModel(JobModel[ScriptRecipe]):
         self._watch_paths(self.recipe.command)
         self._copy_code(folder / CODE, self.recipe._for_training().code.sha256, self.recipe.score_code)
         try:
-            self._export(folder / DATA, self.stage)
+            self._export(folder / DATA, self.data)
         except BaseException:
             remove_path(folder / DATA)
             raise
@@ -100,8 +100,8 @@ class ScriptModel(JobModel[ScriptRecipe]):
                 yield outputs
             return
 
-        work = self.run.config.work
-        key = self.run.scores_key(self.stage)
+        work = self.data.run.config.work
+        key = self.data.scores_key
         checkpoints = Checkpoints(checkpoints_root(work).resolve() / key)
         folder = checkpoints.export
         with checkpoints_lock(work, key, lambda: True):
@@ -130,7 +130,7 @@ class ScriptModel(JobModel[ScriptRecipe]):
         for path in (own, *score_paths(folder / OUT)):
             remove_path(path)
 
-        self._export(folder / DATA, as_tested(self.stage))
+        self._export(folder / DATA, as_tested(self.data))
         return self._program("the command 'score'", recipe.score, folder)
 
     def _require_as_trained(self, model: Artifact) -> None:
@@ -143,23 +143,28 @@ class ScriptModel(JobModel[ScriptRecipe]):
         """Note the state of the named paths. Raises UserCodeError if the command's have changed since the plan."""
         words = job_words(command, {"seed": str(self.recipe.seed)})
         inputs = absolute_paths(words)
-        for path, named in self.recipe._named_paths(self.run.config._own_folders).items():
-            self._watched[path] = WatchedPath(named, path in inputs, self.plan_folder, self._write_records)
+        for path, named in self.recipe._named_paths(self.data.run.config._own_folders).items():
+            self._watched[path] = WatchedPath(named, path in inputs, self._plan_folder, self._write_records)
             self._watched[path].require_planned()
 
     @property
+    def _plan_folder(self) -> Path:
+        assert self.data.run.plan_folder, "only a job runs a script"
+        return self.data.run.plan_folder
+
+    @property
     def _write_records(self) -> WriteRecords:
-        return WriteRecords(self.run.config._own_folders[0])
+        return WriteRecords(self.data.run.config._own_folders[0])
 
     def _copy_code(self, target: Path, sha256: str, without: Sequence[str]) -> None:
         """Extract the run's copy of the code, which then has this digest."""
         # If `work` is inside the code, the copy is not part of that.
-        write_text(checkpoints_root(self.run.config.work) / ".gitignore", "*\n")
+        write_text(checkpoints_root(self.data.run.config.work) / ".gitignore", "*\n")
         configs = [(config, self._watched[Path(config)].planned) for config in self.recipe._configs]
-        copy_code(archive_path(self.plan_folder, self.recipe.code.sha256), sha256, target, configs, without)
+        copy_code(archive_path(self._plan_folder, self.recipe.code.sha256), sha256, target, configs, without)
 
     def _execute(self, program: Program, scratch: Path, site_code: str = "") -> None:
-        with recording_training(self.run.model_key(self.stage), self._watched, self._write_records):
+        with recording_training(self.data.model_key, self._watched, self._write_records):
             self._execute_watched(program, scratch, site_code)
 
     def _execute_watched(self, program: Program, scratch: Path, site_code: str = "") -> None:
@@ -174,22 +179,22 @@ class ScriptModel(JobModel[ScriptRecipe]):
         paths = [*map(str, import_folders(folder / CODE)), os.environ.get("PYTHONPATH", "")]
         return Program(name, words, folder / CODE, {"PYTHONPATH": os.pathsep.join(filter(None, paths))})
 
-    def _export(self, data: Path, stage: ModelStage) -> None:
+    def _export(self, folder: Path, data: ModelData) -> None:
         """Write any layout, and then the inputs and lists under its names."""
-        names = self._export_layout(data, stage) if self.recipe.layout else None
-        export_unlabelled(self.run, stage, data, self._links, names)
+        names = self._export_layout(folder, data) if self.recipe.layout else None
+        export_unlabelled(data, folder, self._links, names)
 
-    def _export_layout(self, data: Path, stage: ModelStage) -> dict[int, str]:
+    def _export_layout(self, folder: Path, data: ModelData) -> dict[int, str]:
         """Return row -> the name that the layout gives a video."""
         trainer = self.recipe._trainer
         if trainer is None:
-            export_frame_folders(self.run, stage, data, self._links)
-            return frame_folder_names(self.run, stage)
+            export_frame_folders(data, folder, self._links)
+            return frame_folder_names(data)
         if self.recipe._gets_test_labels:
-            copy_score_order(export_layout(self.run, stage, trainer, self.recipe.crop, data, self._links), data)
-            return labelled_names(self.run, stage, trainer)
-        export_unlabelled_layout(self.run, stage, trainer, self.recipe.crop, data, self._links)
-        return unlabelled_names(self.run, stage, trainer)
+            copy_score_order(export_layout(data, trainer, self.recipe.crop, folder, self._links), folder)
+            return labelled_names(data, trainer)
+        export_unlabelled_layout(data, trainer, self.recipe.crop, folder, self._links)
+        return unlabelled_names(data, trainer)
 
     def _classes(self, model: Artifact) -> Sequence[str]:
         """Return those of the entry, so that correcting them trains nothing again."""
@@ -203,5 +208,5 @@ class ScriptModel(JobModel[ScriptRecipe]):
     @cached_property
     def _layout_names(self) -> dict[str, str]:
         assert self.recipe._trainer
-        sources = (self.run.videos.digests[row] for row in self.run.scored(self.stage).used)
+        sources = (self.data.run.videos.digests[row] for row in self.data.scored.used)
         return layout_names(self.recipe._trainer, sources)

@@ -78,7 +78,6 @@ class ScriptRecipe(JobRecipe):
     worker: ClassVar[str] = "features.programs.script.model:ScriptModel"
     _is_users_own: ClassVar[bool] = True
     _checks_own_files: ClassVar[bool] = True  # a path need not exist: it may be a prefix, or a folder at a commit
-    _may_save_row_scores: ClassVar[bool] = True
 
     code: Weights
     commit: str = Field("", exclude=True, exclude_if=lambda commit: not commit)

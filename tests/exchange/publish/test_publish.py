@@ -16,6 +16,7 @@ import yaml
 
 import features
 from features.cli import main
+from features.config.keys import video_keys
 from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.errors import NotStored
@@ -106,7 +107,7 @@ def test_published_config_gives_the_same_keys(published: Path, template: Lab) ->
     stages = resolve(read_config({**values, "root": template.videos}), "folder")
     library = features.open(published, project="all")
     for video in library.videos("videos"):
-        keys = stages.keys(library.source("videos", video) or "", {})
+        keys = video_keys(stages, library.source("videos", video) or "", {})
         assert keys == {kind: library.key("videos", video, kind) for kind in ("flow", "boxes")}
 
 

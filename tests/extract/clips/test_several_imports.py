@@ -13,6 +13,7 @@ from features.pipeline.dry_run.reasons import find_reasons
 from features.pipeline.dry_run.summary import reason_lines
 from features.pipeline.planning.inspection import inspect_run
 from features.pipeline.planning.run_loader import open_run
+from features.pipeline.state.training.model_data import ModelData
 from features.store.library import Library
 from tests.support.lab import Lab, computed
 from tests.support.mock_trainer import commit_all
@@ -129,7 +130,10 @@ def test_swapped_folders_train_again_but_import_nothing(lab):
     swapped = dict(zip(PUBLISHED, reversed(PUBLISHED.values()), strict=True))
     first, second = (open_run(lab.config(**settings(clips, each))) for each in (PUBLISHED, swapped))
     assert first.keys["clips-audio"] == second.keys["clips-text"] != first.keys["clips-text"]
-    assert first.model_key(first.stages.model("mine")) != second.model_key(second.stages.model("mine"))
+    assert (
+        ModelData(first, first.stages.model("mine")).model_key
+        != ModelData(second, second.stages.model("mine")).model_key
+    )
 
 
 def test_an_import_of_another_length_stops_the_run_before_any_feature(lab):

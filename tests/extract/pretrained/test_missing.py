@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from features import installation
+from features.config.keys import video_keys
 from features.config.resolve import resolve
 from features.config.schema import Config
 from features.config.stages import Stages
@@ -84,7 +85,7 @@ def test_keys_are_the_same_with_and_without_the_file(tmp_path: Path, monkeypatch
     without = plan(tmp_path, features)
     (tmp_path / "net.onnx").write_bytes(b"net")
     present = plan(tmp_path, features)
-    assert without.keys("0" * 64, {}) == present.keys("0" * 64, {})
+    assert video_keys(without, "0" * 64, {}) == video_keys(present, "0" * 64, {})
     assert (names(without), names(present)) == (["onnx/net.onnx"], [])
     assert not without.recipes["poses"].untrained
 

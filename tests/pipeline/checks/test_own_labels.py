@@ -13,6 +13,7 @@ from features.datasets.base import ABNORMAL, Annotation
 from features.errors import ConfigError
 from features.pipeline.planning.run_loader import open_run
 from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from tests.datasets import layouts
 from tests.extract.clips.tiny import VIEW
 from tests.support.lab import Lab, computed, planned, write_video
@@ -43,7 +44,9 @@ def open_stub_run(lab: Lab, videos: str, *models: Any, **more: Any) -> Run:
 
 
 def training(run: Run) -> dict[str, list[str]]:
-    return {stage.label: [run.videos[row].id for row in run.training_rows(stage)] for stage in run.stages.models}
+    return {
+        stage.label: [run.videos[row].id for row in ModelData(run, stage).training_rows] for stage in run.stages.models
+    }
 
 
 def test_one_class_models_do_not_get_abnormal_videos(lab: Lab) -> None:
@@ -64,7 +67,7 @@ def test_a_normal_folder_without_a_split_gives_a_threshold(lab: Lab) -> None:
     for seed, video in enumerate(("normal/a", "abnormal/b")):
         write_video(lab.videos / f"{video}.mp4", 8, seed=seed)
     run = open_run(lab.run(features={"motion": "dis"}, models=["unusual"]).config)
-    with run.store.open("model", run.model_key(run.stages.models[0])) as model:
+    with run.store.open("model", ModelData(run, run.stages.models[0]).model_key) as model:
         assert model.meta["names"] == ["normal/a"] and "threshold" in model.meta["statistics"]
 
 
@@ -121,7 +124,7 @@ def test_the_default_sample_size_fits_the_videos_that_can_be_read(lab: Lab) -> N
     config = {"features": CLIPS, "models": [ARNET]}
     assert computed(lab.run(**config))["score"] == ["arnet"]
     run = open_run(lab.config(**config))
-    with run.store.open("model", run.model_key(run.stages.models[0])) as model:
+    with run.store.open("model", ModelData(run, run.stages.models[0]).model_key) as model:
         assert (model.meta["statistics"]["sample_size"], model.meta["statistics"]["videos"]) == (1, 3)
     assert planned(lab.plan(**config)) == {}
 
@@ -132,7 +135,7 @@ def test_abnormal_frames_are_counted_in_the_sampled_frames(lab: Lab) -> None:
     (lab.videos / "labels/train/a.txt").write_text("\n".join("00001110"))
     lab.run(features={}, models=[])
     run = open_run(lab.config(features={"frames": {"every": 2}, **CLIPS}, models=["lad"]))
-    assert run.annotation(run.stages.models[0], 0) == Annotation(ABNORMAL, ((2, 4),))
+    assert ModelData(run, run.stages.models[0]).annotation(0) == Annotation(ABNORMAL, ((2, 4),))
 
 
 def write_labels(lab: Lab, form: str, *videos: str) -> None:

@@ -17,6 +17,7 @@ from features.pipeline.planning import planner
 from features.pipeline.planning.gpu_batches import split_for_gpus
 from features.pipeline.planning.job_dependencies import Dependencies
 from features.pipeline.state.receipts import failed_videos
+from features.pipeline.state.training.model_data import ModelData
 from features.pipeline.steps.extraction.video import Extraction
 from tests.support.lab import computed, do_all, lab  # noqa: F401
 from tests.support.large_dataset import TEST_VIDEOS, TRAIN_VIDEOS, large_chain
@@ -55,7 +56,11 @@ def test_shanghaitech_is_planned_as_jobs_that_are_worth_starting(chain, host):
             assert sorted(dependencies.of(name, batch)) == sorted(inputs)
     for batch in plan.batches["train"]:
         stage = plan.stages.model(batch.name)
-        read = {job for job in rows if job[0] in stage.reads.values() and rows[job] & {*draft.run.training_rows(stage)}}
+        read = {
+            job
+            for job in rows
+            if job[0] in stage.reads.values() and rows[job] & {*ModelData(draft.run, stage).training_rows}
+        }
         assert read and read <= set(dependencies.of("train", batch))
 
 

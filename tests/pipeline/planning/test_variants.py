@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from features.config.keys import video_keys
 from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.config.stages import Stages
@@ -32,10 +33,10 @@ def test_dependents_of_a_variant_are_variants_too() -> None:
 
 
 def test_a_variant_has_the_key_that_it_has_alone_in_a_config() -> None:
-    both = stages(flow=["dis", FAST], boxes="motion", cubes="lbrspr").keys(SOURCE, {})
-    first = stages(flow="dis", boxes="motion", cubes="lbrspr").keys(SOURCE, {})
+    both = video_keys(stages(flow=["dis", FAST], boxes="motion", cubes="lbrspr"), SOURCE, {})
+    first = video_keys(stages(flow="dis", boxes="motion", cubes="lbrspr"), SOURCE, {})
     alone = {name: value for name, value in FAST.items() if name != "label"}
-    second = stages(flow=alone, boxes="motion", cubes="lbrspr").keys(SOURCE, {})
+    second = video_keys(stages(flow=alone, boxes="motion", cubes="lbrspr"), SOURCE, {})
     assert first == {kind: both[kind] for kind in first}
     assert second == {"flow": both["flow-fast"], "boxes": both["boxes"], "cubes": both["cubes-fast"]}
 

@@ -9,6 +9,7 @@ from features.datasets.base import Video
 from features.datasets.benchmarks.shanghaitech import camera_of
 from features.models.folds import FoldsRecipe
 from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from tests.pipeline.state.models import AnyModel, video, with_clips
 
 
@@ -28,7 +29,7 @@ def with_cameras(*cameras: str, scored: int = 1) -> Run:
 
 
 def keys(run: Run, stage: ModelStage = BY_CAMERA) -> tuple[str, str]:
-    return run.model_key(stage), run.scores_key(stage)
+    return ModelData(run, stage).model_key, ModelData(run, stage).scores_key
 
 
 def test_names_of_cameras_change_no_key() -> None:
@@ -47,14 +48,14 @@ def test_camera_grouping_changes_the_keys() -> None:
 def test_camera_agnostic_model_gets_no_cameras_and_keeps_its_keys() -> None:
     stage = ModelStage("any", AnyModel())
     assert keys(with_cameras("01", "02"), stage) == keys(with_cameras("", ""), stage)
-    assert with_cameras("01", "02").cameras(stage) == {}
+    assert ModelData(with_cameras("01", "02"), stage).cameras == {}
 
 
 def test_camera_of_another_dataset_is_unseen() -> None:
     run = with_cameras("01", "02", "01")
     other = ModelStage("any", CameraModel(), learned="of another data set")
-    assert set(run.cameras(other)) == {2}
-    assert run.cameras(other)[2] not in run.cameras(BY_CAMERA).values()
+    assert set(ModelData(run, other).cameras) == {2}
+    assert ModelData(run, other).cameras[2] not in ModelData(run, BY_CAMERA).cameras.values()
 
 
 def test_folds_inherit_by_camera() -> None:

@@ -8,11 +8,12 @@ from typing import Any
 import numpy as np
 import pytest
 
+from features.config.corrections import Timing
+from features.config.keys import VideoFacts, feature_inputs, feature_keys, key_of, row_of
 from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.datasets.base import Video
 from features.datasets.precomputed.boxes import video_input_digests
-from features.pipeline.planning.run_loader import _keys
 from features.pipeline.state.dataset.sources import NO_FILE_DIGEST
 from features.pipeline.state.dataset.videos import RunVideos
 from features.store.digest import digest
@@ -59,13 +60,16 @@ def test_a_plan_and_a_job_compute_the_same_keys(
     np.savez(tmp_path / "boxes.npz", **{f"{clip}_{part}": array for clip, (part, array) in clips})
     stages = resolve(read_config({"features": features, "models": [], "weights": [tmp_path]}), "folder")
     videos, seen = every_kind_of_video(tmp_path, stages.roles), set[str]()
-    planned = _keys(stages, videos)
+    planned = feature_keys(stages, videos.facts())
     for row, video in enumerate(videos):
         files = video_input_digests(video, {role: digests[row] for role, digests in videos.files.items()})
-        source, facts = videos.digests[row], (float(videos.rates[row]), row in videos.gapped, video.id)
-        keys = stages.keys(source, files, *facts)
-        assert keys == {name: planned[name][row] for name in stages.features}
-        seen.update(*(stages.inputs(name, source, files, keys, *facts) for name in stages.features))
+        timing = Timing(float(videos.rates[row]), row in videos.gapped)
+        facts = VideoFacts.of_one(videos.digests[row], files, timing, video.id)
+        keys = feature_keys(stages, facts)
+        for name, recipe in stages.features.items():
+            inputs = row_of(feature_inputs(stages, name, facts, keys), 0)
+            assert keys[name] == [planned[name][row]] == [key_of(recipe, inputs)]
+            seen.update(inputs)
     assert expected_inputs <= seen
     for _ in ("fills the cache", "reads it"):
-        assert _keys(stages, videos, tmp_path / "work") == planned
+        assert feature_keys(stages, videos.facts(tmp_path / "work")) == planned

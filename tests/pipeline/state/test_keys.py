@@ -22,6 +22,7 @@ from features.pipeline.planning.run_loader import build_run, list_videos, open_d
 from features.pipeline.state.dataset.sources import NO_FILE_DIGEST
 from features.pipeline.state.dataset.videos import RunVideos
 from features.pipeline.state.evaluation.key import evaluation_key
+from features.pipeline.state.training.model_data import ModelData
 from features.store.store import Store
 from features.video.rate import DEFAULT_FPS
 from tests.support.lab import Lab
@@ -73,8 +74,8 @@ def keys(config: Config) -> dict[str, Any]:
     run_videos = RunVideos(videos, digests, [""] * count, size, size, size, np.full(count, DEFAULT_FPS), files)
     run = build_run(config, "", dataset, stages, Store(config.store[0], create=True), run_videos)
     by_name: dict[str, Any] = {kind: listed[0] for kind, listed in run.keys.items()}
-    by_name |= {f"model {stage.label}": run.model_key(stage) for stage in stages.models}
-    by_name |= {f"scores {stage.label}": run.scores_key(stage) for stage in stages.models}
+    by_name |= {f"model {stage.label}": ModelData(run, stage).model_key for stage in stages.models}
+    by_name |= {f"scores {stage.label}": ModelData(run, stage).scores_key for stage in stages.models}
     with mock.patch.object(dataset, "_object_masks", return_value=None):  # as for most datasets
         by_name["evaluation"] = evaluation_key(run)
     return by_name | {"evaluation with objects": evaluation_key(run)}

@@ -6,6 +6,7 @@ from features.config.stages import ModelStage
 from features.datasets.base import Video
 from features.models.folds import FoldsRecipe
 from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from tests.pipeline.state.models import AnyModel, video, with_clips
 
 MORNING, NOON = "2026-12-24T08:53:00", "2026-12-24T12:00:00"
@@ -26,7 +27,7 @@ def began(train: str, test: str) -> Run:
 
 
 def keys(run: Run, stage: ModelStage = BY_HOUR) -> tuple[str, str]:
-    return run.model_key(stage), run.scores_key(stage)
+    return ModelData(run, stage).model_key, ModelData(run, stage).scores_key
 
 
 def test_another_time_gives_another_key() -> None:

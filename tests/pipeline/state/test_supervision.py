@@ -5,6 +5,7 @@ import pytest
 from features.config.stages import ModelStage
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Video
 from features.models.base import Supervision
+from features.pipeline.state.training.model_data import ModelData
 from tests.pipeline.state.models import AnyModel, video, with_clips
 
 
@@ -18,12 +19,12 @@ FIGHT, CALM = Annotation("Fighting"), Annotation(NORMAL)
 @pytest.mark.parametrize(("taught", "rows"), [("", [1, 2]), ("videos", [0, 1, 2]), ("frames", [0, 1, 2])])
 def test_only_supervised_models_get_abnormal_training_videos(taught: Supervision, rows: list[int]) -> None:
     run = with_clips(video("a", annotation=FIGHT), video("b", annotation=CALM), video("c"), video("d", "test", FIGHT))
-    assert run.trained_on(stage(taught)).used == rows
+    assert ModelData(run, stage(taught)).trained_on.used == rows
 
 
 def test_unsupervised_model_trained_on_test_videos_gets_them_all() -> None:
     run = with_clips(video("a", annotation=FIGHT), video("b", "test", FIGHT), video("c", "test", CALM))
-    assert run.trained_on(stage(trains_on=("train", "test"))).used == [1, 2]
+    assert ModelData(run, stage(trains_on=("train", "test"))).trained_on.used == [1, 2]
 
 
 @pytest.mark.parametrize(
@@ -36,12 +37,12 @@ def test_unsupervised_model_trained_on_test_videos_gets_them_all() -> None:
 )
 def test_fallback_split_is_used_only_without_normal_training_videos(videos: list[Video], rows: list[int]) -> None:
     model = ModelStage("any", AnyModel(second=("test",)))
-    assert with_clips(*videos).trained_on(model).used == rows
+    assert ModelData(with_clips(*videos), model).trained_on.used == rows
 
 
 def key(taught: Supervision, *annotations: Annotation | None) -> str:
     videos = [video(str(number), annotation=each) for number, each in enumerate(annotations)]
-    return with_clips(*videos).model_key(stage(taught))
+    return ModelData(with_clips(*videos), stage(taught)).model_key
 
 
 @pytest.mark.parametrize(
@@ -61,13 +62,14 @@ def test_only_labels_that_the_model_receives_enter_its_key(taught: Supervision, 
     ("taught", "told"), [("", None), ("videos", FIGHT), ("frames", Annotation("Fighting", ((3, 7),)))]
 )
 def test_frame_intervals_reach_only_frame_supervised_models(taught: Supervision, told: Annotation | None) -> None:
-    assert with_clips(video("a", annotation=Annotation("Fighting", ((3, 7),)))).annotation(stage(taught), 0) == told
+    run = with_clips(video("a", annotation=Annotation("Fighting", ((3, 7),))))
+    assert ModelData(run, stage(taught)).annotation(0) == told
 
 
 def test_video_names_and_order_change_no_key() -> None:
     one = with_clips(video("a", annotation=FIGHT), video("b", annotation=CALM), sources="xy")
     other = with_clips(video("of calm", annotation=CALM), video("of a fight", annotation=FIGHT), sources="yx")
-    assert one.model_key(stage("videos")) == other.model_key(stage("videos"))
+    assert ModelData(one, stage("videos")).model_key == ModelData(other, stage("videos")).model_key
 
 
 @pytest.mark.parametrize(

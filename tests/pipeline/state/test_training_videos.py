@@ -9,6 +9,7 @@ from features.forensics.ground_truth import ground_truth_from_dataset
 from features.pipeline.planning.inspection import inspect_run
 from features.pipeline.planning.run_loader import open_dataset, open_run
 from features.pipeline.state.dataset.ground_truth import load_ground_truth
+from features.pipeline.state.training.model_data import ModelData
 from tests.support.lab import Lab, write_video
 from tests.support.ubnormal import ABNORMAL_TRAIN, TRAIN, archive  # noqa: F401
 
@@ -35,14 +36,16 @@ def lab(tmp_path):
 
 
 def training_videos(run):
-    return {stage.label: [run.videos[row].id for row in run.training_rows(stage)] for stage in run.stages.models}
+    return {
+        stage.label: [run.videos[row].id for row in ModelData(run, stage).training_rows] for stage in run.stages.models
+    }
 
 
 def test_a_pixel_supervised_model_gets_the_videos_of_a_normal_folder(lab):
     lab.run(features={"frames": "native"}, models=[])
     run = open_run(lab.config(**PIXELS))
     assert training_videos(run) == {"cells": ["train/abnormal/a", "train/normal/b"]}
-    rows = run.training_rows(run.stages.models[0])
+    rows = ModelData(run, run.stages.models[0]).training_rows
     assert [load_ground_truth(run, row).labels.tolist() for row in rows] == [LABELS, [0] * 14]
 
 

@@ -5,9 +5,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from features.config.corrections import placement_markers
 from features.errors import UserCodeError
 from features.evaluate.scores import Scores
 from features.pipeline.planning.run_loader import open_run
+from features.pipeline.state.training.model_data import ModelData
 from tests.programs.project import OWN, project  # noqa: F401
 from tests.video.numbered import write_video
 
@@ -59,7 +61,7 @@ def run_script(project, monkeypatch):  # noqa: F811
         sources = [run.videos.digests[row] for row, video in enumerate(run.videos) if video.id in TEST_VIDEOS]
         results = []
         for stage in run.stages.models:
-            with run.store.open("scores", run.scores_key(stage)) as artifact:
+            with run.store.open("scores", ModelData(run, stage).scores_key) as artifact:
                 results.append(np.hstack([Scores(artifact).frames(source) for source in sources]))
         return results
 
@@ -173,4 +175,5 @@ def test_only_scores_that_may_have_been_misplaced_have_a_new_key(project, featur
     published = {"clips": "."} if features["clips"]["backend"] == "import" else {}
     models = [OWN, OWN | {"label": "apart", "score": OWN["command"]}, "rows.py:Rows"]
     stages = open_run(project.config(models=models, features=features, published=published)).stages
-    assert [bool(stages.placement_inputs(stage)) for stage in stages.models] == [is_read_again, is_read_again, False]
+    is_marked = [bool(placement_markers(stages, stage)) for stage in stages.models]
+    assert is_marked == [is_read_again, is_read_again, False]

@@ -10,6 +10,7 @@ import pytest
 from features.errors import ConfigError, UserCodeError
 from features.pipeline.estimates.sizes import work_folder_bytes
 from features.pipeline.planning.run_loader import open_run
+from features.pipeline.state.training.model_data import ModelData
 from features.programs.exports.frame_folders import export_frame_folders
 from features.programs.exports.links import Links
 from features.programs.exports.unlabelled_export import anonymous_name
@@ -40,7 +41,7 @@ def stored_files(video):
 def export(project, name, entry=UNLABELLED, features=JPEG):
     run = open_run(project.config(models=[entry], features=features))
     (stage,) = run.stages.models
-    export_frame_folders(run, stage, folder := Path(name).absolute(), links := Links())
+    export_frame_folders(ModelData(run, stage), folder := Path(name).absolute(), links := Links())
     files = {str(path.relative_to(folder)): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
     return run, files, links
 
@@ -66,7 +67,7 @@ def test_the_stored_bytes_are_shared_and_no_file_depends_on_a_test_label(project
     project.label(EVENTS | {"test/corridor": (0, 9), "test/fall": None})
     again, same_files, _ = export(project, "second")
     assert same_files == files
-    assert again.model_key(again.stages.models[0]) == run.model_key(run.stages.models[0])
+    assert ModelData(again, again.stages.models[0]).model_key == ModelData(run, run.stages.models[0]).model_key
     image = Path("first", max(images))
     assert image.samefile(Path("second", max(images)))
     assert not image.stat().st_mode & 0o222
@@ -86,7 +87,7 @@ def test_an_abnormal_video_of_the_model_is_no_training_folder(project, monkeypat
     monkeypatch.setattr(JobRecipe, "one_class", False)
     project.run(models=[], features=JPEG)
     run, _, _ = export(project, "data", entry)
-    assert "train/slip" in {run.videos[row].id for row in run.trained_on(run.stages.models[0]).used}
+    assert "train/slip" in {run.videos[row].id for row in ModelData(run, run.stages.models[0]).trained_on.used}
     (folder,) = Path("data/training/frames").iterdir()
     assert [image.read_bytes() for image in sorted(folder.iterdir())] == stored_files("train/calm")
 

@@ -15,6 +15,7 @@ from features.exchange.export.poses import export_for_pose_trainer
 from features.exchange.trainers.steps import NO_OPTIONS
 from features.pipeline.planning.run_loader import open_run
 from features.pipeline.state.training.checkpoints import lease_checkpoints
+from features.pipeline.state.training.model_data import ModelData
 from features.programs.exports.layout_export import export_layout
 from features.programs.exports.links import Links
 from features.store.library import Library
@@ -71,7 +72,7 @@ def test_a_layout_is_exported_once_and_has_the_bytes_of_a_plain_export(project, 
     export_plainly(plan.config, stage.recipe._trainer, data)
     expected = contents(data)
     shutil.rmtree(data)
-    export_layout(run, stage, stage.recipe._trainer, None, data, Links())
+    export_layout(ModelData(run, stage), stage.recipe._trainer, None, data, Links())
     assert contents(data) == expected
     linked = {path.stat().st_ino for path in data.rglob(shared) if path.suffix != ".mat"}
     assert linked and linked <= inodes
@@ -116,7 +117,7 @@ def fail(plan, batch):
     with pytest.raises(UserCodeError, match="status 1"):
         do(plan, "train", batch.id)
     run = open_run(plan.config)
-    return run.model_key(run.stages.model(batch.name))
+    return ModelData(run, run.stages.model(batch.name)).model_key
 
 
 def keys_with_data():

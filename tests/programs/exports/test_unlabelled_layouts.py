@@ -9,6 +9,7 @@ from features.errors import UserCodeError
 from features.extract.pretrained.weights import allow_missing_weights
 from features.pipeline.checks.trainers import trainer_problems
 from features.pipeline.planning.run_loader import open_run
+from features.pipeline.state.training.model_data import ModelData
 from features.programs.exports.links import Links
 from features.programs.exports.unlabelled_layouts import export_unlabelled_layout
 from tests.programs.project import EVENTS, OWN
@@ -32,11 +33,11 @@ def exported(project, layout, changes):
     run = open_run(project.config(models=[OWN | {"layout": layout, "test_labels": False}], **changes))
     (stage,) = run.stages.models
     folder = Path("exports", layout).absolute()
-    export_unlabelled_layout(run, stage, stage.recipe._trainer, None, folder, Links())
+    export_unlabelled_layout(ModelData(run, stage), stage.recipe._trainer, None, folder, Links())
     files = {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
     for path in files:
         path.unlink()
-    return run.model_key(stage), {str(path.relative_to(folder)): content for path, content in files.items()}
+    return ModelData(run, stage).model_key, {str(path.relative_to(folder)): content for path, content in files.items()}
 
 
 def test_no_file_and_no_key_depends_on_the_test_labels(project, with_poses):
@@ -59,7 +60,7 @@ def test_the_clips_are_the_shared_files(project, layout):
     project.run(models=[])
     run = open_run(project.config(models=[OWN | {"layout": layout, "test_labels": False}]))
     (stage,) = run.stages.models
-    export_unlabelled_layout(run, stage, stage.recipe._trainer, None, Path("data").absolute(), Links())
+    export_unlabelled_layout(ModelData(run, stage), stage.recipe._trainer, None, Path("data").absolute(), Links())
     linked, shared = ({path.stat().st_ino for path in Path(each).rglob("*.npy")} for each in ("data", "work/exports"))
     assert len(shared) == len(EVENTS) and shared <= linked
 

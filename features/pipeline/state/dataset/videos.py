@@ -17,7 +17,10 @@ from typing import Any
 
 import numpy as np
 
+from features.config.corrections import Timing
+from features.config.keys import VideoFacts
 from features.datasets.base import Video
+from features.datasets.precomputed.boxes import input_digests
 from features.errors import ConfigError, StoreError
 from features.extract.motion.bursts import is_stamped_in_bursts
 from features.pipeline.state.dataset.recordings import index_rate
@@ -75,6 +78,20 @@ class RunVideos:
     def __iter__(self) -> Iterator[Video]:
         """Iterate over the videos in order."""
         return iter(self.listed)
+
+    def distinct_rates(self, rows: Sequence[int]) -> list[float]:
+        """Return the frame rates that some videos' files have, with 0 for a variable one."""
+        return list(map(float, np.unique(np.abs(self.rates[list(rows)]))))
+
+    def facts(self, work: Path | None = None) -> VideoFacts:
+        """Return what the keys of the videos' features depend on. The `work` folder keeps a cache."""
+        rates = self.rates.tolist()
+        regular = {rate: Timing(rate) for rate in set(rates)}
+        timings = [regular[rate] for rate in rates]
+        for row in self.gapped | self.in_bursts:
+            timings[row] = Timing(rates[row], row in self.gapped, row in self.in_bursts)
+        files = input_digests(self.listed, self.files, work and work / "datasets")
+        return VideoFacts(self.digests, files, timings, [video.id for video in self.listed])
 
     @property
     def known(self) -> np.ndarray:

@@ -2,6 +2,7 @@
 
 from features.config.stages import ModelStage
 from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 
 KIND = "motion"  # the feature of the only baseline that learns from footage
 
@@ -20,8 +21,9 @@ def training_footage(run: Run) -> list[tuple[str, str]]:
 def _footage_of(run: Run, stage: ModelStage) -> list[tuple[str, str]]:
     if stage.learned:
         return [(key, "") for key in _stored_inputs(run, stage.learned)]
-    usable = set(run.select([KIND], run.fitted_splits(stage)).used)
-    videos = ((row, run.videos[row]) for row in run.training_rows(stage) if row in usable)
+    data = ModelData(run, stage)
+    usable = set(run.select([KIND], data.fitted_splits).used)
+    videos = ((row, run.videos[row]) for row in data.training_rows if row in usable)
     return [
         (run.keys[KIND][row], video.camera)
         for row, video in videos

@@ -14,6 +14,7 @@ from features.models.fusion import STANDARDISED_CAVEAT, FusionRecipe
 from features.models.imported import ScoreImportRecipe, family_of_seeds
 from features.pipeline.state.evaluation.scope import has_estimated_lengths
 from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from features.pipeline.state.training.validation_notes import validation_caveats, without_unused_notes
 
 
@@ -48,7 +49,7 @@ def model_caveats(run: Run, stage: ModelStage, evaluated: Sequence[int]) -> tupl
         *_test_leak(run, stage, evaluated),
         *_folds(run, stage),
         *stage.recipe._pretraining_caveats,
-        *validation_caveats(run, stage, evaluated),
+        *validation_caveats(ModelData(run, stage), evaluated),
         *inputs,
         *_schedule(run, stage),
         *_missing_training(run, stage),
@@ -60,7 +61,9 @@ def footage_notes(run: Run) -> list[str]:
     """Return the caveats on the frame rate and size as notes, since a run without labels has no table."""
     learned = (stage for stage in run.stages.models if stage.learned and not stage.members)
     return [
-        f"{stage.label}: {each}" for stage in learned for each in _other_footage(run, stage, run.scored(stage).used)
+        f"{stage.label}: {each}"
+        for stage in learned
+        for each in _other_footage(run, stage, ModelData(run, stage).scored.used)
     ]
 
 
@@ -71,7 +74,7 @@ def _other_footage(run: Run, stage: ModelStage, rows: Iterable[int]) -> list[str
 
 def dataset_notes(run: Run) -> list[str]:
     """Return the dataset's notes, without the one on one-class models if the run trains none."""
-    trains_one = any(stage.recipe.one_class and run.trained_splits(stage) for stage in run.stages.models)
+    trains_one = any(stage.recipe.one_class and ModelData(run, stage).trained_splits for stage in run.stages.models)
     return [
         note
         for note in (*filter(None, [run.limit_note]), *without_unused_notes(run, run.dataset.notes()))
@@ -132,7 +135,7 @@ def _missing_training(run: Run, stage: ModelStage) -> list[str]:
         return list(stage.training_caveats)
     if "train" not in stage.recipe.trains_on:
         return []
-    failed = sum(run.videos.listed[row].split == "train" for row in run.trained_on(stage).failed)
+    failed = sum(run.videos.listed[row].split == "train" for row in ModelData(run, stage).trained_on.failed)
     return caveats.part_of_split(_listed_videos(run, "train") - failed, _expected_videos(run, "train"), "training")
 
 
@@ -174,9 +177,10 @@ def _test_leak(run: Run, stage: ModelStage, evaluated: Sequence[int]) -> list[st
     recipe = stage.recipe
     held_out = recipe._held_out_folds > 0
     uses_labels = bool(recipe.taught) or "person_labels" in recipe.reads
-    if "test" in run.fitted_splits(stage) and not held_out:
+    data = ModelData(run, stage)
+    if "test" in data.fitted_splits and not held_out:
         # A one-class model uses the labels too, if they select its training videos.
-        labels = uses_labels or run.trains_on_labelled_test(stage)
+        labels = uses_labels or data.trains_on_labelled_test
         return [caveats.TRAINED_ON_TEST_LABELS if labels else caveats.TRAINED_ON_TEST_VIDEOS]
     seen = _count_seen(run, stage, evaluated)
     if seen and seen == len(evaluated):
@@ -191,6 +195,6 @@ def _count_seen(run: Run, stage: ModelStage, evaluated: Sequence[int]) -> int:
         with run.store.open("model", stage.learned) as model:
             trained = {key for kind in stage.reads for key in model.meta["inputs"].get(kind, ())}
     else:
-        rows = [row for row in run.trained_on(stage).used if run.videos[row].split != "test"]
+        rows = [row for row in ModelData(run, stage).trained_on.used if run.videos[row].split != "test"]
         trained = {of_feature[row] for of_feature in keys for row in rows}
     return sum(any(of_feature[row] in trained for of_feature in keys) for row in evaluated)

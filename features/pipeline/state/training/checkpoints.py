@@ -7,7 +7,7 @@ from features.config.stages import ModelStage
 from features.extract.user_code import UserCodeRecipe
 from features.models.user_model.checkpoints import Checkpoints
 from features.models.user_model.fit_files import changed_entries, read_journal
-from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from features.store.leases import acquire_lease
 from features.utils.files.atomic import remove_path, write_text
 
@@ -57,27 +57,27 @@ def _data_marks(work: Path) -> list[Path]:
     return sorted(times, key=times.__getitem__, reverse=True)
 
 
-def is_interrupted(run: Run, stage: ModelStage) -> bool:
+def is_interrupted(data: ModelData) -> bool:
     """Return whether an earlier training of this model has left checkpoints."""
-    own = _own_checkpoints(run, stage)
+    own = _own_checkpoints(data)
     return own is not None and own.has_work()
 
 
-def resumed_checkpoints(run: Run, stage: ModelStage) -> Checkpoints | None:
+def resumed_checkpoints(data: ModelData) -> Checkpoints | None:
     """Return the checkpoints from which a model's training would resume, or None if it would start from scratch."""
-    own = _own_checkpoints(run, stage)
+    own = _own_checkpoints(data)
     if own is None:
         return None
     if requested := own.requested():
         return requested
-    return own if own.has_work() and not _is_outdated(own, stage) else None
+    return own if own.has_work() and not _is_outdated(own, data.stage) else None
 
 
-def _own_checkpoints(run: Run, stage: ModelStage) -> Checkpoints | None:
-    root = checkpoints_root(run.config.work)
-    if not root.is_dir() or not run.videos.known.all():  # a model's key needs indexed videos
+def _own_checkpoints(data: ModelData) -> Checkpoints | None:
+    root = checkpoints_root(data.run.config.work)
+    if not root.is_dir() or not data.run.videos.known.all():  # a model's key needs indexed videos
         return None
-    return Checkpoints(root / run.model_key(stage))
+    return Checkpoints(root / data.model_key)
 
 
 def _is_outdated(checkpoints: Checkpoints, stage: ModelStage) -> bool:

@@ -20,6 +20,7 @@ from features.pipeline.state.evaluation.baseline_footage import training_footage
 from features.pipeline.state.evaluation.caveats import input_caveats
 from features.pipeline.state.evaluation.scope import smoothing_name
 from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from features.pipeline.state.training.model_inputs import open_features
 from features.pipeline.steps.evaluation.flow_parts import FlowParts, read_flow_scores
 from features.pipeline.steps.evaluation.frame_differences import DifferencedVideo
@@ -63,7 +64,7 @@ class BaselineSystems:
             if (each := stage.recipe.smoothing)
         }
         for smoothing, stage in smoothings.values():
-            videos = {video: open_features(self._run, row, stage) for video, row in self._rows.items()}
+            videos = {video: open_features(ModelData(self._run, stage), row) for video, row in self._rows.items()}
             for system in systems:
                 scores = {video: smoothing.apply(values, videos[video]) for video, values in system.scores.items()}
                 name = smoothed_name(system.name, smoothing_name(stage))

@@ -21,6 +21,7 @@ from features.evaluate.metrics.frame_level import UNKNOWN_LABEL, MetricValue
 from features.evaluate.scores import Scores
 from features.pipeline.state.evaluation.scope import all_test_videos_annotated
 from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from features.utils.run_lengths import find_runs
 
 CLASSES_ADVICE = "for your own videos, split.csv gives them in its column label, as in a.mp4,test,fighting"
@@ -51,7 +52,7 @@ def _model_metrics(run: Run, stage: ModelStage, labels: Mapping[int, np.ndarray]
         return {}
     normal_class = run.dataset._published_normal_class
 
-    with run.store.open("scores", run.scores_key(stage)) as artifact:
+    with run.store.open("scores", ModelData(run, stage).scores_key) as artifact:
         scores = Scores(artifact)
         if not scores.class_names:
             return {}

@@ -6,6 +6,8 @@ from dataclasses import dataclass
 from functools import cached_property
 from threading import Lock
 
+from features.config.corrections import Timing
+from features.config.keys import VideoFacts, feature_inputs, feature_keys, row_of, uncorrected_key
 from features.config.schema import Config, open_store
 from features.config.stages import Stages
 from features.datasets.base import Video, files_of
@@ -14,7 +16,6 @@ from features.extract.checked_writer import CheckedWriter
 from features.extract.clips.function import FunctionBackend
 from features.extract.feature import Extractor, VideoInput
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.motion.bursts import is_stamped_in_bursts
 from features.extract.motion.recipe import MotionRecipe
 from features.extract.runtime.devices import configure_machine
 from features.extract.runtime.fallbacks import collect_fallbacks
@@ -28,7 +29,6 @@ from features.pipeline.jobs.provisional_index import confirm_and_cache
 from features.pipeline.state.dataset.sources import file_digests, has_digest, scan_cache_for
 from features.pipeline.steps.evaluation.frame_differences import DifferencedVideo
 from features.store.artifact import ArtifactWriter
-from features.store.digest import artifact_key
 from features.store.store import Store
 from features.video.confirmation import is_unchanged
 from features.video.index import VideoIndex
@@ -180,9 +180,10 @@ class Extraction:
             raise file_changed_error(video.path)
 
         files = video_input_digests(video, file_digests(self.scans, video, self.stages.roles))
-        facts = index.rate, bool(index.gaps), video.id, is_stamped_in_bursts(index)
-        keys = self.stages.keys(index.digest, files, *facts)
-        inputs = self.stages.inputs(self.name, index.digest, files, keys, *facts)
+        facts = VideoFacts.of_one(index.digest, files, Timing.of(index), video.id)
+        columns = feature_keys(self.stages, facts)
+        inputs = row_of(feature_inputs(self.stages, self.name, facts, columns), 0)
+        keys = row_of(columns, 0)
         key = keys[self.name]
         self._log_if_corrected(video, key, inputs)
 
@@ -193,8 +194,7 @@ class Extraction:
 
     def _log_if_corrected(self, video: Video, key: str, inputs: Mapping[str, str]) -> None:
         """Explain why a video is computed again if the store has it from before timestamps entered keys."""
-        without_timing = [value for role, value in inputs.items() if role not in ("times", "gaps")]
-        legacy_key = artifact_key(self.recipe.digest, without_timing)
+        legacy_key = uncorrected_key(self.recipe, inputs)
         if legacy_key != key and self.store.has(self.recipe.kind, legacy_key):
             LOGGER.info("%s: an earlier version used wrong timestamps for its %s; recomputing", video.id, self.name)
 

@@ -27,6 +27,7 @@ from features.extract.runtime.devices import configure_machine
 from features.models.unusual.cues.speed_cue import iter_speeds
 from features.pipeline.jobs.job_logging import LOGGER
 from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from features.pipeline.steps.reporting.previews import MAX_PREVIEW_SECONDS
 from features.pipeline.steps.reporting.scored_events import ModelScores
 from features.report.data import ReportVideo
@@ -99,10 +100,10 @@ def fastest_normal_frames(run: Run, scorers: Sequence[ModelScores]) -> dict[int,
     stage = next((each.stage for each in scorers if each.scores.measured and not each.stage.learned), None)
     if stage is None or "motion" not in stage.reads:
         return {}
-    with run.store.open("model", run.model_key(stage)) as model:
+    with run.store.open("model", ModelData(run, stage).model_key) as model:
         if len(model.meta["statistics"].get("places", ())) != 1:
             return {}
-    rows = [row for row in run.trained_on(stage).used if run.videos[row].split == "train"]
+    rows = [row for row in ModelData(run, stage).trained_on.used if run.videos[row].split == "train"]
     speeds = {row: _highest_speeds(run, row, stage.feature("motion")) for row in rows}
     min_gap = {row: MIN_GAP_SECONDS * run.fps(row) for row in rows}
     fastest = sorted((-speed, row, frame) for row in rows for frame, speed in enumerate(speeds[row]))

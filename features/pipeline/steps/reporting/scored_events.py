@@ -13,6 +13,7 @@ from features.evaluate.events.timelines import ScoredFile, Timeline, group_timel
 from features.evaluate.scores import Scores
 from features.models.events import median_smooth
 from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from features.report.data import ReportVideo
 from features.report.media.previews import PersonTimelines
 
@@ -42,7 +43,7 @@ def open_scorers(run: Run) -> Iterator[list[ModelScores]]:
     with ExitStack() as stack:
         scorers = []
         for stage in run.stages.models:
-            key = run.scores_key(stage)
+            key = ModelData(run, stage).scores_key
             scores = Scores(stack.enter_context(run.store.open("scores", key)))
             persons = PersonTimelines(scores) if scores.identified and "poses" in run.keys else None
             scorers.append(ModelScores(stage, key, frozenset(scores.sources), scores, persons))

@@ -31,6 +31,7 @@ from features.pipeline.state.manifest import write_manifest
 from features.pipeline.state.receipts import Receipt, read_receipts
 from features.pipeline.state.report_outputs import EARLY_RESULTS, EARLY_TABLE, outputs_digest, record_outputs
 from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from features.pipeline.steps.failed_models import run_without_failed_models
 from features.pipeline.steps.repair import repairs_damaged
 from features.pipeline.steps.reporting.caveats import baseline_infos, collect_caveats
@@ -138,7 +139,7 @@ def _first_model_remarks(run: Run) -> tuple[Sequence[str], bool]:
     """Return the first model's remarks on its scores, and whether it left any footage unchecked."""
     if not run.stages.models:
         return (), False
-    with run.store.open("scores", run.scores_key(run.stages.models[0])) as artifact:
+    with run.store.open("scores", ModelData(run, run.stages.models[0]).scores_key) as artifact:
         scores = Scores(artifact)
         return scores.remarks, any(map(scores.outages, scores.sources))
 
@@ -183,7 +184,7 @@ def _in_outages(run: Run) -> dict[str, dict[str, int]]:
     counts = {}
     for stage in run.stages.models:
         if stage.recipe.backend == UnusualRecipe.backend:
-            with run.store.open("scores", run.scores_key(stage)) as artifact:
+            with run.store.open("scores", ModelData(run, stage).scores_key) as artifact:
                 counts[stage.label] = frames_in_outages(artifact, sources)
     return counts
 
@@ -283,12 +284,12 @@ def report_receipt(job: Job, run: Run) -> Receipt:
 
 def model_info(run: Run, stage: ModelStage) -> ModelInfo:
     """Return what the report shows about a model, apart from its metrics."""
-    with run.store.open("model", run.model_key(stage)) as model:
+    with run.store.open("model", ModelData(run, stage).model_key) as model:
         statistics = model.meta["statistics"]
     rule = str(statistics.get("rule", ""))
     differences = tuple(map(str, statistics.get("differences", ())))
     reads = run.stages.model_features(stage)
-    with run.store.open("scores", run.scores_key(stage)) as scores:
+    with run.store.open("scores", ModelData(run, stage).scores_key) as scores:
         has_threshold = Scores(scores).threshold is not None
     return ModelInfo(
         stage.label,

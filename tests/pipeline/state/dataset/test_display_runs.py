@@ -20,6 +20,7 @@ from features.extract.clips.presets import ALL_PRESETS
 from features.extract.feature import VideoInput
 from features.pipeline.planning.run_loader import open_run
 from features.pipeline.state.dataset.ground_truth import frame_masks
+from features.pipeline.state.training.model_data import ModelData
 from features.video.reading import make_index
 from features.video.sampling import Sampling
 from features.video.source import source_digest
@@ -175,4 +176,4 @@ def test_training_intervals_skip_a_missing_image(tmp_path: Path) -> None:
     np.save(lab.videos / "labels/train/clip.npy", [0, 0, 0, 1, 1, 0])
     lab.run(**config)
     stage = SimpleNamespace(recipe=SimpleNamespace(taught="frames"))
-    assert open_run(lab.config(**config)).annotation(stage, 0).labels(5).tolist() == [0, 0, 1, 1, 0]
+    assert ModelData(open_run(lab.config(**config)), stage).annotation(0).labels(5).tolist() == [0, 0, 1, 1, 0]

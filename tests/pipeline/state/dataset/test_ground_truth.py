@@ -17,6 +17,7 @@ from features.pipeline.state.dataset.ground_truth import (
     video_metadata_json,
 )
 from features.pipeline.state.run import Run
+from features.pipeline.state.training.model_data import ModelData
 from features.utils.run_lengths import decode_runs
 from features.video.index import VideoIndex
 from features.video.sampling import Sampling, sampled_frames
@@ -123,10 +124,10 @@ def test_a_model_gets_the_intervals_rate_and_size_of_the_sampled_frames(monkeypa
     config, stages = SimpleNamespace(features={"frames": {"every": 2}}), SimpleNamespace(sampling=SAMPLING)
     videos = Videos([replace(VIDEO, annotation=Annotation("Fighting", ((3, 7),)))])
     run = Run(config, "", UNLABELLED, stages, store=None, videos=videos, keys={}, present={}, failed={})
-    stage = SimpleNamespace(recipe=SimpleNamespace(taught="frames", _gets_whole_dataset=False, _gets_test_labels=False))
-    assert run.annotation(stage, 0) == Annotation("Fighting", ((2, 4),))
+    data = ModelData(run, SimpleNamespace(recipe=SimpleNamespace(taught="frames")))
+    assert data.annotation(0) == Annotation("Fighting", ((2, 4),))
     assert (run.fps(0), run.size(0)) == (12.5, (24, 32))
     assert run.seconds(0).tolist() == [0, 0.08, 0.16, 0.24, 0.32]
-    before = run.annotations_digest(stage, [0])
+    before = data._annotations_digest([0])
     videos[0].annotation = Annotation("Fighting", ((3, 9),))
-    assert run.annotations_digest(stage, [0]) != before, "other intervals give another model"
+    assert data._annotations_digest([0]) != before, "other intervals give another model"
