@@ -28,7 +28,7 @@ def _builtin_recipes() -> Iterator[type[Recipe]]:
     """Yield the recipes of the registry, and any other that omits an option, such as that of an evaluation."""
     recipes = [find(group, name) for group, entries in BUILTIN.items() for name in entries]
     for path in sorted(PACKAGE_DIR.rglob("*.py")):
-        if "exclude_if=" in path.read_text(encoding="utf-8"):
+        if "omitted_at_default(" in path.read_text(encoding="utf-8"):
             module = importlib.import_module(".".join(path.relative_to(PACKAGE_DIR.parent).with_suffix("").parts))
             recipes += vars(module).values()
     for each in recipes:

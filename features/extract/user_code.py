@@ -23,7 +23,7 @@ from pydantic import Field
 from features.errors import ConfigError, FeaturesError, UserCodeError
 from features.extract.pretrained.own_weights import find_own_weights, verified_path
 from features.extract.runtime.own_code import fresh_precision, own_code_on
-from features.recipe import Context, Recipe, Weights
+from features.recipe import Context, Recipe, Weights, omitted_at_default
 from features.registry import did_you_mean
 from features.store.digest import canonical_json
 from features.user_code.failures import call_users_function, user_code_error
@@ -87,14 +87,14 @@ class UserCodeRecipe(Recipe):
 
     code: dict[str, str]
     options: dict[str, Any] = Field(default_factory=dict)
-    floats: dict[str, str] = Field(default_factory=dict, exclude_if=lambda floats: not floats)
-    contents: dict[str, str] = Field(default_factory=dict, exclude_if=lambda contents: not contents)
-    parses_arguments: bool = Field(False, exclude_if=lambda parses: not parses)
+    floats: dict[str, str] = omitted_at_default({})
+    contents: dict[str, str] = omitted_at_default({})
+    parses_arguments: bool = omitted_at_default(False)
     weights: Weights | None = None
     seed: int | None = Field(None, ge=0, lt=2**32)
     file: Path | None = Field(None, exclude=True)
     gpu: bool = Field(False, exclude=True)
-    moves: bool = Field(False, exclude=True, exclude_if=lambda moves: not moves)
+    moves: bool = omitted_at_default(False, exclude=True)
 
     @classmethod
     def for_reference(cls, reference: str) -> type[Self]:

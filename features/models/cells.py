@@ -18,7 +18,7 @@ from features.models.base import Features, Model, ProgressCallback, ScoreContext
 from features.models.cell_regions import find_regions, label_cells
 from features.models.classical import ClassicalModelRecipe
 from features.models.scores import CELL_SCORES, ScoresWriter
-from features.recipe import Context
+from features.recipe import Context, omitted_at_default
 from features.store.arrays.lazy import LazyArray
 from features.store.arrays.specs import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
@@ -57,7 +57,7 @@ class CellsModelRecipe(ClassicalModelRecipe):
     smallest: int = Field(100, ge=1)
     learning_rate: float = Field(0.05, gt=0, le=1)
     # Stored recipes without this field mean True, so True is omitted to keep their keys.
-    by_place: bool = Field(True, exclude_if=lambda by_place: by_place)
+    by_place: bool = omitted_at_default(True)
 
     @property
     def _context(self) -> ScoreContext:

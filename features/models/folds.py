@@ -24,6 +24,7 @@ from features.models.program import ProgramRecipe
 from features.models.progress import training_part
 from features.models.scores import ConcatScoresWriter
 from features.models.smoothing import Smoothing
+from features.recipe import omitted_at_default
 from features.store.arrays.lazy import LazyArray
 from features.store.arrays.specs import Array, ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
@@ -48,7 +49,7 @@ class FoldsRecipe(ModelRecipe):
     model: SerializeAsAny[ModelRecipe]
     folds: Annotated[int, Field(ge=2, le=1000)] | Literal["same-videos"]
     # Not an option. It keeps a model whose folds had a process each apart from one of an earlier release.
-    isolated: bool = Field(False, exclude_if=lambda isolated: not isolated)
+    isolated: bool = omitted_at_default(False)
 
     @classmethod
     def around(cls, model: ModelRecipe, folds: Any) -> FoldsRecipe:

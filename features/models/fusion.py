@@ -22,7 +22,7 @@ class FusionRecipe(ModelRecipe):
 
     of           the label of each member, with its weight
     standardise  first scale each member's scores to mean 0 and standard deviation 1 over all scored frames
-    seed         the seed of the members; not set in the config
+    seed         set automatically: the seed of the members
     """
 
     backend: ClassVar[str] = "fusion"

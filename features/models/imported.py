@@ -10,7 +10,7 @@ from features.datasets.discovery.links import files_once
 from features.errors import ConfigError
 from features.extract.parameters import validate_options
 from features.models.base import ModelRecipe, Workload, entry_parameters
-from features.recipe import Context, Weights
+from features.recipe import Context, Weights, omitted_at_default
 from features.store.digest import digest
 from features.user_code.running.opened_files import content_digest
 
@@ -47,8 +47,8 @@ class ScoreImportRecipe(ModelRecipe):
     column: str = ""
     classes: tuple[str, ...] = ()
     scores_from: int | None = Field(None, ge=0)
-    smoothed: bool = Field(False, exclude_if=lambda smoothed: not smoothed)
-    seed: int | None = Field(None, exclude_if=lambda seed: seed is None)
+    smoothed: bool = omitted_at_default(False)
+    seed: int | None = omitted_at_default(None)
 
     @classmethod
     def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:

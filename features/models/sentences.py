@@ -40,7 +40,7 @@ from features.models.base import (
 )
 from features.models.clip_scoring import clip_to_frame_scores, score_clip_videos
 from features.models.smoothing import Smoothing
-from features.recipe import Context, Weights
+from features.recipe import Context, Weights, omitted_at_default
 from features.store.arrays.specs import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 from features.validation import require_known
@@ -83,7 +83,7 @@ class SentencesRecipe(ModelRecipe):
     network           open_clip name of the model that embedded the clips; only for imported clips of unknown provenance
     weights           weights file of that model; only for imported clips
     source            the model that embedded the clips, if it is not from open_clip; taken from `clips` in the config
-    tokenizer         digest of a Hugging Face model's tokenizer files; not set in the config
+    tokenizer         set automatically: the digest of a Hugging Face model's tokenizer files
     abnormal, normal  text prompts for each class, whose embeddings are averaged; by default 48 and 11 generic prompts
     scale             logit scale: the score is 1 / (1 + exp(-scale * difference of the cosine similarities))
     smooth            width of the moving average over clips; must be odd
@@ -95,10 +95,10 @@ class SentencesRecipe(ModelRecipe):
     worker: ClassVar[str] = "features.models.sentences:Sentences"
     _retries_cheaply: ClassVar[bool] = True
 
-    network: ClipModelName | None = Field(None, exclude_if=lambda network: network is None)
+    network: ClipModelName | None = omitted_at_default(None)
     weights: Weights | None = None
-    source: SerializeAsAny[NetworkRecipe] | None = Field(None, exclude_if=lambda source: source is None)
-    tokenizer: str = Field("", exclude_if=lambda digest: not digest)
+    source: SerializeAsAny[NetworkRecipe] | None = omitted_at_default(None)
+    tokenizer: str = omitted_at_default("")
     abnormal: tuple[Sentence, ...] = Field(ABNORMAL_PROMPTS, min_length=1)
     normal: tuple[Sentence, ...] = Field(NORMAL_PROMPTS, min_length=1)
     scale: float = Field(100.0, gt=0)

@@ -17,7 +17,7 @@ class Sample(BaseModel):
     long_field_name
               set automatically: the files
               that the recipe reads
-    checksum  digest of the files; not set in the config
+    checksum  set automatically: the digest of the files
     """
 
     size: int = 32

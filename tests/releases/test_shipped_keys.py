@@ -2,8 +2,6 @@
 
 import json
 
-import pytest
-
 from tests.releases.samples import RELEASES
 from tests.releases.shipped_keys import shipped_keys
 from tests.releases.test_version import LAST_RELEASE
@@ -12,8 +10,8 @@ from tests.releases.test_version import LAST_RELEASE
 CHANGED: set[str] = set()
 
 
-@pytest.mark.integration
 def test_no_key_has_changed_unnoticed():
     released = json.loads((RELEASES / LAST_RELEASE / "keys.json").read_bytes())
     current = shipped_keys()
-    assert {name for name, key in released.items() if current.get(name) != key} == CHANGED
+    changed = {name for name, key in released.items() if current.get(name) != key}
+    assert changed == CHANGED, "stored results would be computed again; declare a new option with omitted_at_default"

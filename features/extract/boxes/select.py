@@ -7,6 +7,7 @@ from pydantic import Field
 
 from features.extract.boxes.batch import BoxBatch, group_tables, padded_iou
 from features.extract.parameters import RecipePart
+from features.recipe import omitted_at_default
 
 # Boxes of different classes with a higher IoU show one object. Two cells' boxes of an object differ a little.
 _SAME_OBJECT_IOU = 0.85
@@ -28,8 +29,8 @@ class DetectionFilter(RecipePart):
     min_area: float = Field(ge=0)
     cover: float = Field(default=0.6, gt=0, le=1)
     # Stored recipes omit these two if false. A config gets its defaults from `preset_thresholds`.
-    per_class: bool = Field(default=False, exclude_if=lambda per_class: not per_class)
-    best_class: bool = Field(default=False, exclude_if=lambda best_class: not best_class)
+    per_class: bool = omitted_at_default(False)
+    best_class: bool = omitted_at_default(False)
     clip: bool = True
 
     def choose(self, tables: Sequence[np.ndarray], height: int, width: int) -> list[np.ndarray]:

@@ -18,6 +18,7 @@ from features.extract.clips.table import ClipRows
 from features.extract.feature import Machine, Progress, VideoInput
 from features.extract.prefetch import prefetch, start_prefetch
 from features.extract.user_function import UserFunction, UserFunctionRecipe
+from features.recipe import omitted_at_default
 from features.video.windows import TailPolicy, clip_count
 
 FRAMES_PER_BATCH_UNIT = 8  # as for the built-in networks
@@ -41,7 +42,7 @@ class FunctionRecipe(UserFunctionRecipe, ClipBackendRecipe):
     tail: TailPolicy = "drop"
     fps: float | None = Field(None, gt=0, le=1000)
     resize: Resize | None = None
-    stateless: bool = Field(False, exclude=True, exclude_if=lambda stateless: not stateless)
+    stateless: bool = omitted_at_default(False, exclude=True)
 
     @classmethod
     def _settings_in(cls, parameters: Mapping[str, Any]) -> tuple[str, ...]:

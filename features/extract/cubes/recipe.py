@@ -16,7 +16,7 @@ from features.extract.feature import Extractor, Machine, PlainRecipe, Progress, 
 from features.extract.flow.backend import FILL_VALUE, frame_flows
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
-from features.extract.parameters import validate_options
+from features.extract.parameters import option_names, validate_options
 from features.extract.row_sizes import BOX_ROWS, RowArray, RowPerObject
 from features.recipe import Context
 from features.store.arrays.specs import ArraySpec
@@ -30,7 +30,6 @@ PRESETS: dict[str, dict[str, Any]] = {
     "vec": {"context": 4, "border": "predict", "patch": 32},
     "hf2vad": {"context": 4, "border": "predict", "patch": 32},
 }
-ENTRY_KEYS = ("preset", "context", "border", "patch", "with_flow")
 CHUNK_ROWS = 8  # consecutive cubes that a size forecast compresses as one sample
 # A checksum covers the cubes that fit in a block, in whole units if one fits. The content digest depends on both.
 _BLOCK_UNIT_ROWS = 64
@@ -68,7 +67,7 @@ class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor, RowPerObject):
         Flow cubes are included if the config has the `flow` feature, unless `with_flow` is false.
         """
         entry = cls._expand_name(choice) if isinstance(choice, str) else dict(choice)
-        require_known("cubes", entry, ENTRY_KEYS)
+        require_known("cubes", entry, ["preset", *option_names(cls), "with_flow"])
 
         preset = entry.pop("preset", "lbrspr")
         require_known("cubes", [preset], PRESETS, "preset")

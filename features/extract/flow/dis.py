@@ -7,10 +7,10 @@ import math
 from typing import Any, ClassVar, Literal
 
 import cv2
-from pydantic import Field
 
 from features.extract.flow.backend import GrayBackend
 from features.extract.flow.recipe import FlowRecipe
+from features.recipe import omitted_at_default
 
 
 class DisRecipe(FlowRecipe):
@@ -27,7 +27,7 @@ class DisRecipe(FlowRecipe):
     threaded: ClassVar[bool] = True
 
     quality: Literal["ultrafast", "fast", "medium"] = "medium"
-    finest_scale: int | None = Field(None, ge=0, le=2, exclude_if=lambda scale: scale is None)
+    finest_scale: int | None = omitted_at_default(None, ge=0, le=2)
 
     def estimated_seconds(self, height: int, width: int) -> float:
         """Estimate the CPU seconds per frame."""

@@ -14,7 +14,7 @@ from features.extract.costs import PATCHES_SECONDS
 from features.extract.feature import Extractor, FeatureRecipe, Machine, Progress, VideoInput
 from features.extract.motion.recipe import MotionRecipe
 from features.extract.motion.thumbnails import CLOCK_TOLERANCE, read_thumbnails
-from features.extract.parameters import validate_options
+from features.extract.parameters import option_names, validate_options
 from features.extract.patches.stored import PATCHES, START, quantise
 from features.extract.pretrained.weights import is_placeholder
 from features.extract.runtime.precision import Float32Precision
@@ -66,7 +66,7 @@ class PatchesRecipe(FeatureRecipe):
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> PatchesRecipe:
         """Build the recipe from `dinov2` or a mapping such as `{model: facebook/dinov2-base}`."""
         entry = {"model": DEFAULT_MODEL, **(cls._expand_name(choice) if isinstance(choice, str) else choice)}
-        require_known(PATCHES, entry, [name for name in cls.model_fields if name != "motion"])
+        require_known(PATCHES, entry, option_names(cls))
         motion = context.recipes.get("motion")
         if not isinstance(motion, MotionRecipe) or not motion.thumbnails:
             raise ConfigError(

@@ -16,7 +16,7 @@ from features.datasets.annotations.object_masks import (
 from features.datasets.keypoints import to_openpose18
 from features.errors import DatasetError, SourceError
 from features.extract.feature import Extractor, FeatureRecipe, PlainRecipe, Progress, VideoInput
-from features.extract.parameters import validate_options
+from features.extract.parameters import option_names, validate_options
 from features.extract.poses.recipe import PosesRecipe
 from features.extract.poses.table import JOINTS, POSES
 from features.extract.row_sizes import RowArray, RowPerObject
@@ -98,7 +98,7 @@ class PersonLabelsRecipe(PlainRecipe, FeatureRecipe, Extractor, RowPerObject):
         entry = cls._expand_name(choice) if isinstance(choice, str) else dict(choice)
         if "poses" not in context.recipes:
             raise FeatureMissing("the feature 'person_labels' needs 'poses'")
-        require_known("person_labels", entry, ["rule"])
+        require_known("person_labels", entry, option_names(cls))
         return validate_options(cls, "person_labels", {"poses": context.recipes["poses"], **entry})
 
     @property

@@ -12,8 +12,9 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Annotated, Any, Literal
 
-from pydantic import BaseModel, Field
+from pydantic import BaseModel
 
+from features.recipe import omitted_at_default
 from features.utils.process.system import CPU_INFO
 
 CUDNN_FLAGS = {"enabled": True, "benchmark": False, "deterministic": True}
@@ -30,7 +31,7 @@ class AutoOnGpu:
 
 
 # `auto` is in no key, so one artifact serves every device. See also `features.store.lookup.stored_precision`.
-_NOT_IN_KEY = Field(exclude_if=lambda precision: precision == "auto")
+_NOT_IN_KEY = omitted_at_default("auto")
 # Precision of matrix multiplications and convolutions. Passed to `inference`, `auto` allows TF32.
 Precision = Literal["auto", "float32", "tf32", "float16", "bfloat16"]
 # The types of the option: for networks without autocast, with it, and whose float16 is known to be close to float32.

@@ -2,9 +2,9 @@
 
 from typing import Annotated, Any
 
-from pydantic import Field
+from features.recipe import omitted_at_default
 
-IouBuffer = Annotated[float, Field(ge=0, le=2, exclude_if=lambda buffer: not buffer)]
+IouBuffer = Annotated[float, omitted_at_default(0.0, ge=0, le=2)]
 
 
 def buffered_iou(buffer: float) -> Any:

@@ -6,6 +6,7 @@ from typing import ClassVar, Literal, Self
 from pydantic import Field, model_validator
 
 from features.models.base import BagModelRecipe, ScoreContext, Supervision, Workload
+from features.recipe import omitted_at_default
 
 
 class ArNetRecipe(BagModelRecipe):
@@ -42,7 +43,7 @@ class ArNetRecipe(BagModelRecipe):
     epochs: int = Field(20, ge=1)
     learning_rate: float = Field(1e-4, gt=0)
     weight_decay: float = Field(5e-4, ge=0)
-    skip_padding: bool = Field(False, exclude_if=lambda skip: not skip)
+    skip_padding: bool = omitted_at_default(False)
 
     @model_validator(mode="after")
     def _check_skip_padding(self) -> Self:

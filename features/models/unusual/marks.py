@@ -12,6 +12,7 @@ import numpy as np
 from pydantic import Field
 
 from features.extract.parameters import RecipePart
+from features.recipe import omitted_at_default
 from features.utils.text.formatting import format_timestamp
 
 GRID_SIZE = 20  # grid cells per row and per column
@@ -39,8 +40,8 @@ class Mark(RecipePart):
     camera: str
     speeds: tuple[Annotated[Area, Field(min_length=5, max_length=5)], ...] = ()
     persons: tuple[Annotated[Area, Field(min_length=7, max_length=7)], ...] = ()
-    cues: tuple[tuple[str, tuple[Annotated[Area, Field(min_length=5, max_length=5)], ...]], ...] = Field(
-        default=(), exclude_if=lambda cues: not cues
+    cues: tuple[tuple[str, tuple[Annotated[Area, Field(min_length=5, max_length=5)], ...]], ...] = omitted_at_default(
+        ()
     )
     name: str = Field(default="", exclude=True)
     since: float = Field(default=0.0, exclude=True)

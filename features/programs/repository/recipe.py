@@ -18,7 +18,7 @@ from features.extract.pretrained.weights import find_weights
 from features.pipeline.state.training.model_data import ModelData
 from features.programs.packages import missing_packages
 from features.programs.recipe import JobRecipe, job_options
-from features.recipe import Context, Weights
+from features.recipe import Context, Weights, omitted_at_default
 from features.validation import require_known
 
 _CLIP_FILE = "ViT-B-16.pt"
@@ -42,7 +42,7 @@ class RepositoryRecipe(JobRecipe):
     trainer: str
     args: str = ""
     edits: dict[str, dict[str, str]] = Field(default_factory=dict)
-    chained: tuple[str, ...] = Field((), exclude_if=lambda texts: not texts)
+    chained: tuple[str, ...] = omitted_at_default(())
     code: Weights
     clip: Weights | None = None
 

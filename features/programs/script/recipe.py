@@ -7,8 +7,6 @@ from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Literal, NamedTuple, Self
 
-from pydantic import Field
-
 from features.errors import ConfigError
 from features.evaluate import caveats
 from features.exchange.trainers.clips.shared.lists import video_codes
@@ -39,7 +37,7 @@ from features.programs.script.command import (
 from features.programs.script.files.job_writes import WriteRecords
 from features.programs.script.files.named_paths import NamedPath, input_digest, is_location, save_planned
 from features.programs.script.files.score_code import PROGRAM_SUFFIXES, find_score_code
-from features.recipe import Context, Weights
+from features.recipe import Context, Weights, omitted_at_default
 from features.utils.text.quoting import quote_shell
 from features.validation import require_known
 
@@ -80,22 +78,22 @@ class ScriptRecipe(JobRecipe):
     _checks_own_files: ClassVar[bool] = True  # a path need not exist: it may be a prefix, or a folder at a commit
 
     code: Weights
-    commit: str = Field("", exclude=True, exclude_if=lambda commit: not commit)
+    commit: str = omitted_at_default("", exclude=True)
     command: str
-    score: str = Field("", exclude_if=lambda score: not score)
+    score: str = omitted_at_default("")
     inputs: tuple[str, ...] = ("clips",)
     layout: str = ""
-    test_labels: bool = Field(True, exclude_if=lambda test_labels: test_labels)
-    validation_videos: bool = Field(False, exclude_if=lambda wanted: not wanted)
+    test_labels: bool = omitted_at_default(True)
+    validation_videos: bool = omitted_at_default(False)
     classes: tuple[str, ...] = ()
     smoothed: bool = False
-    options: dict[str, Any] = Field({}, exclude=True, exclude_if=lambda options: not options)
-    training_code: Weights | None = Field(None, exclude_if=lambda code: code is None)
-    score_code: tuple[str, ...] = Field((), exclude=True, exclude_if=lambda files: not files)
-    adds_inputs: bool = Field(False, exclude_if=lambda adds_inputs: not adds_inputs)
-    named_files: tuple[Weights, ...] = Field((), exclude_if=lambda files: not files)
-    seed_files: tuple[Weights, ...] = Field((), exclude_if=lambda files: not files)
-    score_files: tuple[Weights, ...] = Field((), exclude_if=lambda files: not files)
+    options: dict[str, Any] = omitted_at_default({}, exclude=True)
+    training_code: Weights | None = omitted_at_default(None)
+    score_code: tuple[str, ...] = omitted_at_default((), exclude=True)
+    adds_inputs: bool = omitted_at_default(False)
+    named_files: tuple[Weights, ...] = omitted_at_default(())
+    seed_files: tuple[Weights, ...] = omitted_at_default(())
+    score_files: tuple[Weights, ...] = omitted_at_default(())
 
     @classmethod
     def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:

@@ -17,7 +17,7 @@ from features.programs.packages import missing_packages
 from features.programs.repository.recipe import RepositoryRecipe, _list_chained
 from features.recipe import Context
 
-STEPS_DIGEST = "62daf84c467ddf10"
+STEPS_DIGEST = "2b1d254673a5039f"
 
 
 def recipe(folder, trainer="RTFM", **options):

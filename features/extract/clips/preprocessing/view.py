@@ -10,7 +10,7 @@ from features.errors import ConfigError
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import input_frames_recipe
 from features.extract.parameters import RecipePart, validate_options
-from features.recipe import Context
+from features.recipe import Context, omitted_at_default
 from features.registry import require_name
 from features.video.resampling import Resampling
 from features.video.windows import TailPolicy
@@ -77,13 +77,13 @@ class FlowView(RecipePart):
     at: Literal["source", "resized"] = "resized"
     levels: Literal["rounded", "float"] = "rounded"
     bound: float = Field(20.0, gt=0)
-    max_side: int | None = Field(None, ge=1, exclude_if=lambda side: side is None)
+    max_side: int | None = omitted_at_default(None, ge=1)
     components: Literal["xy", "xx"] = "xy"
     resize: Resize | None = None
     multiple: int = Field(1, ge=1)
     mean: float = 127.5
     std: float = Field(127.5, gt=0)
-    revision: int = Field(1, ge=1, le=2, exclude_if=lambda revision: revision == 1)
+    revision: int = omitted_at_default(1, ge=1, le=2)
 
     @model_validator(mode="before")
     @classmethod
@@ -124,9 +124,7 @@ class View(RecipePart):
     length: int | None = Field(16, ge=1, le=2000)
     stride: int | None = Field(16, ge=1)
     tail: TailPolicy = "drop"
-    shown: tuple[Annotated[int, Field(ge=0)], ...] | None = Field(
-        None, min_length=1, exclude_if=lambda shown: not shown
-    )
+    shown: tuple[Annotated[int, Field(ge=0)], ...] | None = omitted_at_default(None, min_length=1)
     resize: Resize
     crops: CropOrder = "centre"
     side: Side | None = 224
@@ -134,7 +132,7 @@ class View(RecipePart):
     mean: Channels = (127.5, 127.5, 127.5)
     std: Channels = (127.5, 127.5, 127.5)
     flow: FlowView | None = None
-    resampling: Resampling = Field("previous", exclude_if=lambda rule: rule == "previous")
+    resampling: Resampling = omitted_at_default("previous")
 
     @field_validator("resampling")
     @classmethod
