@@ -144,11 +144,12 @@ def placement_markers(stages: Stages, stage: ModelStage) -> list[str]:
 
     Both readings agree if the rows of its first clip feature are such clips.
     """
+    if not _is_a(stage.recipe, "model", "script"):
+        return []
     features = (stages.recipes[name] for name in stage.reads.values())
     clips = next((cast("ClipsRecipe", recipe) for recipe in features if recipe.kind == "clips"), None)
-    if clips is None or not _is_a(stage.recipe, "model", "script"):
-        return []
-    return [] if clips.source._has_plain_clips(is_sampled=stages.sampling.policy != "native") else [_SCORES_PER_ROW]
+    is_plain = clips is None or clips.source._has_plain_clips(is_sampled=stages.sampling.policy != "native")
+    return [] if is_plain else [_SCORES_PER_ROW]
 
 
 def annotations_domain(is_resampled: bool) -> str:

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from docs.tools.options import option_fields
 from features.datasets.clip_formats import clip_format
 from features.exchange.trainers.clips.table import TRAINERS
 from features.extract.clips.imported import KNOWN_RELEASES, ClipImportRecipe
@@ -24,7 +25,7 @@ def first_cells(text: str) -> set[str]:
 
 
 def test_every_format_parameter_provenance_and_trainer_has_a_row(text: str) -> None:
-    assert {*names("clip-format"), *ClipImportRecipe.model_fields, *KNOWN_RELEASES, *TRAINERS} <= first_cells(text)
+    assert {*names("clip-format"), *option_fields(ClipImportRecipe), *KNOWN_RELEASES, *TRAINERS} <= first_cells(text)
 
 
 def test_every_suffix_and_rule_is_documented(text: str) -> None:

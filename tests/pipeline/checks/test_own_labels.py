@@ -59,7 +59,7 @@ def test_labelled_folders_without_a_split_are_trained_on_and_scored(lab: Lab) ->
     run = open_stub_run(lab, "normal/a abnormal/b c", "stgnf", "arnet")
     assert {video.split for video in run.videos} == {"test"}
     assert training(run) == {"stgnf": ["normal/a"], "arnet": ["abnormal/b", "normal/a"]}
-    assert all(map(run.training_note, run.stages.models))
+    assert all(ModelData(run, stage).training_note for stage in run.stages.models)
 
 
 @pytest.mark.integration
