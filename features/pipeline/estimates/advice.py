@@ -16,6 +16,7 @@ from features.pipeline.estimates.sizes import run_feature_bytes, sampled_sizes
 from features.pipeline.estimates.steps import StepsEstimate
 from features.pipeline.state.run import Run
 from features.pipeline.state.training.checkpoints import resumed_checkpoints
+from features.pipeline.state.training.model_data import ModelData
 from features.recipe import Recipe
 from features.utils.text.formatting import format_rough_duration, format_size
 
@@ -105,7 +106,7 @@ def _parts(forecast: Forecast, steps: StepsEstimate) -> Iterator[_Part]:
         method = cheaper_setting(forecast.run, name)
         yield _Part(seconds, name, " and ".join(_rounding(feature, forecast.on_gpu(name))), method)
     for label, seconds in steps.training.items():
-        if resumed_checkpoints(forecast.run, stages.model(label)):  # any other setting would start from scratch
+        if resumed_checkpoints(ModelData(forecast.run, stages.model(label))):  # another setting would start anew
             continue
         model = stages.model(label).recipe
         fraction = min(0.5, TRIAL_SECONDS / max(seconds, 1.0))
