@@ -13,7 +13,8 @@ from features.extract.frames.recipe import FrameBasedRecipe, FramesRecipe
 from features.extract.motion.bursts import is_stamped_in_bursts
 from features.models.base import ModelRecipe
 from features.recipe import Recipe
-from features.store.digest import digest
+from features.store.digest import artifact_key, digest
+from features.store.manifest import Manifest
 from features.user_code.references import is_reference
 from features.video.index import VideoIndex
 from features.video.rate import DEFAULT_FPS, had_other_widths, is_evenly_sampled, rounding_matters, snap_rate
@@ -165,6 +166,21 @@ def has_counted_gaps(stages: Stages, stage: ModelStage, inputs: Mapping[str, Any
     if objects := _objects_of_attributes(stages, stage):
         return "rates" not in inputs and _ignored_gaps(objects)
     return _is_early_detector(stage.recipe._unwrapped)
+
+
+def keys_per_source_frame(training: Manifest, stages: Stages, name: str) -> Iterator[str]:
+    """Yield the keys that 0.6.0 gave a feature at a variable frame rate, if its velocities then ignored `every`.
+
+    They are derived from the manifest, because a model may have been copied without its features.
+    """
+    recipe = stages.recipes[name]
+    if recipe.kind != "objects" or stages.sampling.every == 1:
+        return
+    for keys in training.features.values():
+        for source in keys.get(name, ()):
+            upstream = [keys.get(read, {}).get(source, "") for read in stages.reads(name).values()]
+            if all(upstream):
+                yield artifact_key(recipe.digest, [source, *upstream, TRUE_TIMES])
 
 
 def known_faults(recipe: Recipe) -> Iterator[str]:

@@ -1,6 +1,6 @@
 """The models that export a run's features and train another program on them, as a job of the workflow.
 
-Like plug-ins, they are found only through the registry, so the layers below do not import them.
+The layers below find them through the registry, like plug-ins.
 
 - `script` runs the user's commands, and `repository` a paper's code.
 - `recipe` and `model` have what both share: the options, and the job, which exports, runs a command, and checks and

@@ -37,7 +37,7 @@ PHRASES = {
     "files, unindexed": "precomputed files changed for up to {count:video}, not indexed yet ({names})",
     "needed": "now needed for {count:more video} ({names})",
     "missing": "not computed yet, or deleted, for {count:video} ({names})",
-    "corrected": "an earlier release used wrong timestamps for {count:video} ({names})",
+    "corrected": "an earlier release misjudged the timing of {count:video} ({names})",
     "key": "the name, frame rate or recording gaps give another key for {count:video} ({names})",
 }
 

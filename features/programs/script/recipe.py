@@ -77,6 +77,7 @@ class ScriptRecipe(JobRecipe):
     _is_users_own: ClassVar[bool] = True
     _checks_own_files: ClassVar[bool] = True  # a path need not exist: it may be a prefix, or a folder at a commit
 
+    # The keys also cover `seed`, `crop` and `revision`, which `JobRecipe` declares.
     code: Weights
     commit: str = omitted_at_default("", exclude=True)
     command: str

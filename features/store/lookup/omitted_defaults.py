@@ -1,7 +1,7 @@
 """The defaults that stored recipes omit, and their restoration without the pipeline's packages.
 
-An option with `exclude_if` is left out of a recipe at its default, so that older keys stay valid. `make docs` lists
-those of the built-in recipes in `omitted_defaults.json`. An artifact records those of its plug-ins in its metadata.
+`omitted_at_default`, or a plug-in's own `exclude_if`, leaves an option out of a recipe, so that older keys stay valid.
+`make docs` lists the built-in recipes' defaults in `omitted_defaults.json`. An artifact records those of its plug-ins.
 """
 
 import json

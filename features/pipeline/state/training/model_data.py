@@ -57,7 +57,7 @@ class ModelData:
         return self._with_features(inputs, rows)
 
     def score_inputs(self) -> Inputs:
-        """Return all that the scores depend on besides the whole `recipe`."""
+        """Return all that the scores depend on besides the whole `recipe` and its `scoring_revision`."""
         rows = self.scored.used
         has_gaps = not self.run.videos.gapped.isdisjoint(rows)
         rates = self.run.videos.distinct_rates(rows)
@@ -141,7 +141,7 @@ class ModelData:
         return [digest("order", [self.run.videos.digests[row] for row in rows])]
 
     def _metadata_inputs(self, rows: Sequence[int], result: str) -> dict[str, list[str]]:
-        """Return the digests of what the `model` or the `scores` use of the videos, besides features and labels."""
+        """Return the digests of what else the `model` or the `scores` use of the videos. Most models use nothing."""
         return {
             "cameras": self._cameras_digest(rows),
             "began": self._start_times_digest(rows),
