@@ -15,7 +15,8 @@ from features.pipeline.estimates.steps import estimate_steps
 from features.pipeline.planning.job_dependencies import Dependencies
 from features.pipeline.planning.planner import draft_plan
 from features.pipeline.planning.run_loader import open_run
-from features.programs.exports import links, model
+from features.programs import model
+from features.programs.exports import links
 from features.registry import BUILTIN
 from tests.programs.project import EMBED, EVENTS, OWN, REPOSITORY
 from tests.support.lab import do_all, planned
