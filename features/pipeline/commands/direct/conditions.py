@@ -62,7 +62,7 @@ def _can_replace_snakemake() -> bool:
 
 def _starts_a_trainer(run: Run) -> bool:
     """Return whether another program runs. It may take any time, and use a GPU that our torch cannot."""
-    return bool(pending_programs(run))
+    return any(pending_programs(run))
 
 
 def _is_extraction_short(forecast: Forecast) -> bool:
