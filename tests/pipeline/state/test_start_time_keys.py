@@ -44,7 +44,7 @@ def test_unknown_start_times_change_no_key() -> None:
 def test_time_agnostic_model_gets_no_start_times_and_keeps_its_keys() -> None:
     timed = began(MORNING, NOON)
     assert keys(timed, NOT_BY_HOUR) == keys(began("", ""), NOT_BY_HOUR)
-    assert [timed.began(NOT_BY_HOUR, 0), timed.began(BY_HOUR, 0)] == ["", MORNING]
+    assert [ModelData(timed, stage).began(0) for stage in (NOT_BY_HOUR, BY_HOUR)] == ["", MORNING]
 
 
 def test_folds_inherit_by_hour() -> None:
