@@ -17,6 +17,7 @@ from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.steps import StepsEstimate
 from features.pipeline.planning.inspection import inspect_run
 from features.pipeline.planning.run_loader import open_dataset
+from features.pipeline.state.training.model_data import ModelData
 from features.registry import names
 
 pytestmark = pytest.mark.integration
@@ -129,7 +130,7 @@ def test_a_training_that_resumes_gets_no_advice_that_would_restart_it(tmp_path, 
         stages = resolve(config, "ucsdped2")
     run = replace(inspect_run(read_config({})), config=config, stages=stages)
     monkeypatch.setattr(type(run.videos), "known", np.ones(len(run.videos), bool))
-    monkeypatch.setattr(type(run), "model_key", lambda run, stage: "key")
+    monkeypatch.setattr(ModelData, "model_key", "key")
     steps = StepsEstimate(SLOW, training={"lbrspr": SLOW})
 
     def advice():
