@@ -11,6 +11,7 @@ RULES = ("survey", "frames", "flow", "boxes")
 # Runs the jobs up to boxes in a separate process. The block of frames stored at a time can be reduced, because memory
 # grows with video length until that block and the decoder's two-block ring buffer have filled once.
 JOBS = """
+import os
 import sys
 from pathlib import Path
 from features.extract.frames import recipe as frames
@@ -20,6 +21,8 @@ from tests.support.memory import run_rules
 frames.BLOCK_BYTES = int(sys.argv[2]) or frames.BLOCK_BYTES
 plan = Lab(Path(sys.argv[1])).plan(features={"frames": "lossless", "flow": "dis", "boxes": "motion"}, models=[])
 run_rules(plan, sys.argv[3:])
+sys.stdout.flush()
+os._exit(0)  # a normal exit pages in 75 MB of torch's libraries, so briefly that a sample may miss it
 """
 
 
