@@ -28,6 +28,7 @@ from features.store.formats.codecs import Decode
 from features.store.formats.ranges import Ranges, RangesFile, RemoteRanges, is_remote, open_ranges
 from features.utils.process.interrupts import deferring_interrupts
 from features.utils.process.signal_errors import raise_if_from_handler
+from features.utils.startup import gc_disabled
 
 
 def import_h5py() -> Any:
@@ -344,7 +345,8 @@ class Hdf5Reader:
             raise Damaged._with_remedy(f"{address}: the file is incomplete (no seal)", "delete it and run again")
         try:
             self._remote = RemoteRanges(self._address) if is_remote(address) else None
-            self._h5 = _open_ranges(self._remote) if self._remote else open_hdf5(address)
+            with self._without_collections():
+                self._h5 = _open_ranges(self._remote) if self._remote else open_hdf5(address)
         except TimeoutError:
             raise
         except (OSError, RuntimeError) as error:
@@ -440,13 +442,27 @@ class Hdf5Reader:
         A failed system call is raised as OSError instead, since the file may be intact.
         """
         try:
-            yield
+            with self._without_collections():
+                yield
         except MemoryError, Unreachable, TimeoutError:
             raise
         except Exception as error:
             raise_if_from_handler(error)
             raise_system_error(error, self._address)
             raise self._damage_error(f"cannot read {part} ({error})") from error
+
+    @contextmanager
+    def _without_collections(self) -> Iterator[None]:
+        """Pause the garbage collector while HDF5 reads a URL.
+
+        h5py holds its global lock while it waits for fsspec's thread. If a collection in that thread freed any object
+        of h5py, it would wait for that lock forever. Taking the lock first keeps other readers from ending the pause.
+        """
+        if self._remote is None:
+            yield
+            return
+        with import_h5py()._objects.phil, gc_disabled():
+            yield
 
     def _damage_error(self, problem: str) -> Damaged:
         return Damaged._with_remedy(

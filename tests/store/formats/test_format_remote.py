@@ -1,5 +1,6 @@
 """Artifacts at fsspec URLs: over HTTP with range requests, and in memory."""
 
+import gc
 import pickle
 import threading
 from collections.abc import Iterator
@@ -70,6 +71,27 @@ def test_artifact_is_read_over_http(sound: Path, flow: np.ndarray, server: str) 
     with read_artifact(f"{server}/{sound.name}") as artifact:
         np.testing.assert_allclose(artifact["flow"][3:6], flow[3:6], atol=1 / 128)
         assert artifact.kind == "flow"
+
+
+@pytest.mark.timeout(20)
+def test_garbage_in_another_thread_does_not_block_a_read(sound, flow, server, monkeypatch):
+    """Freeing an object of h5py waits for its global lock, which a read holds while it waits for the network."""
+    h5p = pytest.importorskip("h5py").h5p
+    spare = [h5p.create(h5p.FILE_ACCESS) for _ in range(100)]
+    answer = RangeHandler._answer
+
+    def answer_after_a_collection(handler, body):
+        cycle = [spare.pop()]
+        cycle.append(cycle)
+        del cycle
+        if gc.isenabled():
+            gc.collect(1)
+        answer(handler, body)
+
+    monkeypatch.setattr(RangeHandler, "_answer", answer_after_a_collection)
+    with read_artifact(f"{server}/{sound.name}") as artifact:
+        np.testing.assert_allclose(artifact["flow"][:], flow, atol=1 / 128)
+    assert gc.isenabled()
 
 
 def test_a_zarr_group_reads_chunks_of_a_server(sound: Path, flow: np.ndarray, server: str) -> None:
